@@ -74,8 +74,8 @@ func (k *peer) giveUp(code int) {
 	k.peer.CloseSocket(code, "", serve.BackpressureTimeout)
 }
 
-// OnShutdown implements serve.StreamHandler. The Close goes behind what is
-// owed.
+// OnShutdown implements serve.StreamHandler. The Close follows the unsent
+// bytes.
 func (k *peer) OnShutdown() {
 	k.peer.CloseSocket(wsframe.CloseGoingAway, "shutting down", serve.CloseTimeout)
 }

@@ -212,10 +212,7 @@ class _Connection:
             batch = self._batches[0] if self._batches else self._unpinged
             before, taken = taken, max(taken, self._socket.taken())
             # Bytes outside the batch, such as the answers to heartbeats, do not count.
-            if (
-                batch
-                and max(before, batch.start) < taken < batch.start + batch.size
-            ):
+            if batch and max(before, batch.start) < taken < batch.start + batch.size:
                 self._advanced_at = time.monotonic()
                 self._outbox.progress.reach(taken - batch.start)
 
