@@ -11,7 +11,7 @@ import (
 // reading from it (ECHO-1).
 const MaxUnsentBytes = 1 << 20
 
-// compressBytes is the longest echo that is compressed. A longer one would hold
+// compressBytes is the longest echo that is compressed. A longer one would block
 // the loop.
 const compressBytes = 128 << 10
 

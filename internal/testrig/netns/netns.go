@@ -28,8 +28,9 @@ func Check() error {
 	return nil
 }
 
-// Rerun runs this test alone in new namespaces, and reports its result. env is its
-// whole environment, by which it must tell that it is inside. Its PATH must have ip.
+// Rerun runs this test again, alone and in new namespaces, and reports its result. env
+// is the whole environment of that run. It must have a variable by which the test can
+// tell that it is inside, and a PATH that has the ip command.
 func Rerun(t *testing.T, env []string) {
 	t.Helper()
 	self, err := os.Executable()

@@ -79,8 +79,8 @@ func (g *Gate) count(_ net.Conn, state http.ConnState) {
 	}
 }
 
-// Requests returns the paths of all requests so far, sorted and joined by spaces. That of a watch
-// ends with "?watch".
+// Requests returns the paths of all requests so far, sorted and joined by spaces. The
+// path of a watch request ends with "?watch".
 func (g *Gate) Requests() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -1,4 +1,4 @@
-"""Which failures of a connection pass, and when to try again (R2757)."""
+"""Which failures of a connection are temporary, and when to try again (R2757)."""
 
 import asyncio
 import math
@@ -13,7 +13,7 @@ _MAX_WAIT_SECONDS = 30  # whatever the relay or a proxy asks for
 
 
 class Attempts:
-    """Paces the connections of one purpose, and reports each outage once."""
+    """Retries one kind of connection with a backoff, and reports each outage once."""
 
     def __init__(self, relay: Relay) -> None:
         self.has_worked = False
@@ -83,7 +83,7 @@ class Attempts:
         return self._failure is not None and self._failure.kind == "unauthorized"
 
     def _judge(self, error: Exception) -> SluiceError:
-        """Returns a failure that may pass, and raises one that is final."""
+        """Returns a failure that may be temporary, and raises one that is final."""
         if isinstance(error, SluiceError):
             raise error
         if isinstance(error, TokenError):

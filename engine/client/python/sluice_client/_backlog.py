@@ -33,7 +33,7 @@ class Entry:
     queued: bool = True
     claims: bool = False  # its session was not claimed before
     is_repeated: bool = False  # a question that the relay has confirmed before
-    too_large: int = 0  # closes with 1009 while it alone was in flight
+    too_large: int = 0  # closes with 1009 while it was the only unconfirmed entry
     next: Entry | None = field(default=None, repr=False)  # of its session, in a Backlog
 
 

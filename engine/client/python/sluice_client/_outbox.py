@@ -155,7 +155,7 @@ class Outbox:
         self._changed.notify()
 
     def rewind(self) -> None:
-        """Makes the events that were written, but not confirmed, due again."""
+        """Queues the written but unconfirmed events again, so that they are resent."""
         while self.written:
             self.unwritten.put_back(self.written.pop())
 
@@ -169,7 +169,7 @@ class Outbox:
                 self.unwritten.put_back(entry)
 
     def settle(self) -> Entry:
-        """Removes the oldest written event."""
+        """Removes the oldest written event, which the relay has accepted or refused."""
         entry = self.written.popleft()
         entry.queued = False
         if entry.type == RELEASE:
