@@ -67,7 +67,7 @@ func (m *Member) giveMirrorTurn() {
 // restoreMirror takes back a mirror that is ahead or has lapsed, when no events wait any more.
 // The first goes on from its cursor. The second gets a new snapshot in place of what it has missed.
 func (m *Member) restoreMirror() {
-	if m.mirror == mirrorLapsed {
+	if m.mirror == mirrorStale {
 		m.renewMirror()
 		return
 	}

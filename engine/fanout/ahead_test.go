@@ -110,7 +110,7 @@ func TestARowPassesAReplay(t *testing.T) {
 }
 
 // Covers R1126 and R4031.
-func TestRowsThatAreAheadTakeTurnsWithEventsAndLapse(t *testing.T) {
+func TestRowsThatAreAheadAlternateWithEventsAndThenNeedASnapshot(t *testing.T) {
 	s := newState(t, simloop.Config{LogEntries: 1 << 14, Limits: slowLimits}, 3)
 	v := s.connect(fanout.Coding{})
 	v.Member.Subscribe(subscription(t, "a", "session:s"), fanout.Plan{}, nil)
@@ -166,7 +166,7 @@ func TestRowsAndEventsKeepTheirOwnOrders(t *testing.T) {
 				want = s.publish(want, random.IntN(40))
 			case step < 16:
 				v.Socket.Room([]int{0, 150, 3000, 9000, simloop.Unlimited}[random.IntN(5)])
-			case v.lapsed || step == 16:
+			case v.needsSnapshot || step == 16:
 				s.mirror(v)
 			case step == 17:
 				v.Member.Subscribe(subscription(t, "b", "session:other"), fanout.Plan{}, nil)

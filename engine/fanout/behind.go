@@ -61,7 +61,7 @@ func (s *Set) noteWritten() {
 // reportBehind brings BehindFrom up to date.
 func (s *Set) reportBehind() {
 	b := &s.behind
-	is := b.late || s.surplus.batches > 0 || s.lp.ReadsLate()
+	is := b.late || s.overflow.batches > 0 || s.lp.ReadsLate()
 	was := b.from.Load() != 0
 	switch {
 	case is && !was:

@@ -42,7 +42,7 @@ func TestSetComesToRest(t *testing.T) {
 			e.Append(event("s1", i))
 		}
 		settle(t, e)
-		if _, _, ok := set.Reached(); ok || c.Reason != fanout.CutOverrun {
+		if _, _, ok := set.Reached(); ok || c.Reason != fanout.DisconnectOverrun {
 			t.Errorf("follows the log %v, cut %v", ok, c.Reason)
 		}
 	}
@@ -189,7 +189,7 @@ func TestFrameFlood(t *testing.T) {
 			t.Fatalf("%d frames in 2 minutes", n)
 		}
 	}
-	if c.Reason != fanout.CutHard || n < 8<<20/20 {
+	if c.Reason != fanout.DisconnectHardLimit || n < 8<<20/20 {
 		t.Errorf("cut for %v after %d rounds", c.Reason, n)
 	}
 }

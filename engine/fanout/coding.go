@@ -56,7 +56,7 @@ func (m *Member) SetCoding(c Coding) {
 	}
 	o.coding = uint16(i + 1)
 	if enc, ok := c.Encoder.(StreamEncoder); ok {
-		o.tr, o.streams = &streamSink{Sink: o.tr, enc: enc, skip: o.OwedBytes()}, true
+		o.tr, o.streams = &streamSink{Sink: o.tr, enc: enc, skip: o.UnsentBytes()}, true
 	}
 }
 
@@ -105,7 +105,7 @@ func (o *Output) appendText(b *Batch, frame []byte) {
 		b.bytes = append(b.bytes, frame...)
 	}
 	b.ends = append(b.ends, uint32(len(b.bytes)))
-	if q := o.owed; q != nil {
+	if q := o.unsent; q != nil {
 		q.bytes += int64(len(b.bytes) - before)
 	}
 }
@@ -122,7 +122,7 @@ func (o *Output) EndCoding() (crc, size uint32) {
 		return 0, 0
 	}
 	s := o.stream()
-	if q := o.owed; q != nil {
+	if q := o.unsent; q != nil {
 		for _, seg := range q.segs {
 			s.add(seg.b, seg.off, seg.end)
 		}

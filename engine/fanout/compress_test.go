@@ -162,7 +162,7 @@ func TestLongBatchIsCompressedOverSeveralTurns(t *testing.T) {
 }
 
 // Two streams follow each other on a connection whose peer reads late.
-func TestTrailerCoversTheOwedTextOfItsOwnStream(t *testing.T) {
+func TestTrailerCoversTheUnsentTextOfItsOwnStream(t *testing.T) {
 	c := simloop.New(simloop.Config{}).Connect("c", 0, 3, false)
 	for _, text := range []string{"[first]", "[second]"} {
 		c.Member.SetCoding(asStream)

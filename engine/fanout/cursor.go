@@ -20,8 +20,8 @@ type Cursor struct {
 	since stream.Pos // the log's next position when it subscribed
 	// If known, the subscription has got as far as entry, or as far as just before
 	// it if owed. A nil entry stands for the place where the Archive ended.
-	entry       *stream.Entry
-	known, owed bool
+	entry              *stream.Entry
+	known, undelivered bool
 }
 
 // Archive supplies what precedes the log. Loop only.
@@ -30,7 +30,7 @@ type Archive interface {
 	Next() Step
 	// Reopen makes Next go on after e, or with e if it is owed. If e is nil, it goes
 	// on where it ended.
-	Reopen(e *stream.Entry, owed bool)
+	Reopen(e *stream.Entry, undelivered bool)
 	// Keeps reports whether it would supply an entry like e. The others are
 	// delivered only if they are newer than the subscription.
 	Keeps(e *stream.Entry) bool
@@ -70,7 +70,7 @@ func (s *Sub) framing(trailer bool) (stream.Framer, stream.Form) {
 }
 
 // owes reports whether a member that reads the log by itself must deliver e.
-func (s *Sub) owes(e *stream.Entry) bool {
+func (s *Sub) mustDeliver(e *stream.Entry) bool {
 	p := e.Pos()
 	return s.from <= p && p < s.until && s.Selector.Match(e.Event) && (s.Cursor == nil || p >= s.Cursor.since || s.Cursor.Archive.Keeps(e))
 }
@@ -87,11 +87,11 @@ func (m *Member) cursorSub() *Sub {
 
 // notePlace records how far the member has read the log, for as long as the log
 // may overtake it.
-func (m *Member) notePlace(e *stream.Entry, owed bool) {
+func (m *Member) notePlace(e *stream.Entry, undelivered bool) {
 	if s := m.cursorSub(); s != nil && e != nil && e.Pos() >= s.from {
 		s.Cursor.entry = e
 		s.Cursor.known = true
-		s.Cursor.owed = owed
+		s.Cursor.undelivered = undelivered
 	}
 }
 
@@ -111,9 +111,9 @@ func (m *Member) Passed() (e *stream.Entry, ok bool) {
 	case s == nil || m.records() > 0:
 		return nil, false
 	case m.state != stateLive:
-		return s.Cursor.entry, s.Cursor.known && !s.Cursor.owed
+		return s.Cursor.entry, s.Cursor.known && !s.Cursor.undelivered
 	}
-	p := m.set.owedFrom(m, m.set.log.Next())
+	p := m.set.undeliveredFrom(m, m.set.log.Next())
 	if p <= s.from {
 		return nil, true
 	}
@@ -139,8 +139,8 @@ func (m *Member) fallBack() bool {
 	if s == nil || len(m.subs) > 1 || !s.Cursor.known || m.finishing() {
 		return false
 	}
-	s.Cursor.Archive.Reopen(s.Cursor.entry, s.Cursor.owed)
-	m.cursor, m.paced = m.set.log.Next(), false
+	s.Cursor.Archive.Reopen(s.Cursor.entry, s.Cursor.undelivered)
+	m.cursor, m.selfPaced = m.set.log.Next(), false
 	m.openArchive(s, m.cursor)
 	return true
 }
@@ -176,7 +176,7 @@ func (m *Member) enterLog(s *Sub, p stream.Pos) {
 	}
 	s.from = p
 	s.Cursor.known = true
-	s.Cursor.owed = false
+	s.Cursor.undelivered = false
 	m.since = max(m.since, m.cursor, p)
 	if len(m.subs) == 1 || p < m.cursor {
 		m.cursor = p

@@ -29,12 +29,12 @@ const (
 // A write costs far more than its bytes, so a batch waits for more records as long as its
 // subscribers allow. The first case that matches decides. A batch only ever rises in rank:
 // a question that joins routine events takes them along, which keeps their order.
-func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
+func (s *Set) schedule(p *unsentBatch, e *stream.Entry, sub *Sub) {
 	switch {
-	case p.size >= s.limits.BatchBytes && s.mayExceed(sub):
+	case p.size >= s.limits.BatchBytes && s.mayOverflow(sub):
 		// The batch is full, but the publishers can wait in place of the matching. So a
 		// question further on in the log need not wait for this write.
-		s.scheduleSurplus(p, e, sub)
+		s.scheduleOverflow(p, e, sub)
 	case p.size >= s.limits.BatchBytes && (!sub.mirrors || int64(p.size) >= s.mirrorBatchBytes()):
 		// A full batch stops the matching for every group of the loop, so it is written
 		// first.
@@ -42,19 +42,19 @@ func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
 			p.full = true
 			s.full++
 		}
-		s.hurry(p, rankAwaited, e.Pos())
-	case s.step.flood && s.floodIsDue(p, e, sub):
+		s.makeDue(p, rankAwaited, e.Pos())
+	case s.step.noisy && s.noisyIsDue(p, e, sub):
 		// A flood's entries rank as routine, even its questions. Otherwise one fleet could
 		// fill the urgent queues ahead of all others.
-		s.scheduleFlood(p, e)
+		s.scheduleNoisy(p, e)
 	case e.Awaited:
-		s.hurry(p, rankAwaited, e.Pos())
+		s.makeDue(p, rankAwaited, e.Pos())
 	case e.Urgent:
-		s.hurry(p, rankUrgent, e.Pos())
+		s.makeDue(p, rankUrgent, e.Pos())
 	case p.rank != rankHeld:
 		// The batch is due already, and a routine entry goes along.
 	case sub.DelayMillis == 0:
-		s.hurry(p, rankRoutine, e.Pos())
+		s.makeDue(p, rankRoutine, e.Pos())
 	case p.delay == 0 || sub.DelayMillis < p.delay || s.step.arrival.Before(p.arrival):
 		// The first record sets the timer. A later one can be due earlier if its subscription
 		// has a shorter delay, or if it arrived earlier: a commit is ordered by fleet, not by
@@ -78,7 +78,7 @@ func (g *Group) leastRank() rank {
 // hold sets the timer of p for an entry, unless it fires earlier anyway.
 // Of the groups that one step of matching holds, each waits less than the one
 // before, in proportion to its members. They stay out of step from then on.
-func (s *Set) hold(p *pending, e *stream.Entry, millis uint16) {
+func (s *Set) hold(p *unsentBatch, e *stream.Entry, millis uint16) {
 	pos, arrival := e.Pos(), s.step.arrival
 	if p.delay != 0 && arrival.Before(p.arrival) {
 		millis = min(millis, p.delay)
@@ -88,10 +88,10 @@ func (s *Set) hold(p *pending, e *stream.Entry, millis uint16) {
 	before := s.step.held / delayedMembers * delayedMembers
 	s.step.held += len(p.group.members)
 	wait := (delay - timerSlack) * time.Duration(max(all-before, 0)) / time.Duration(all)
-	due := s.onBeat(arrival.Add(wait), beatOf(millis))
+	due := s.lastFlush(arrival.Add(wait), flushInterval(millis))
 	switch {
 	case !due.After(s.step.began):
-		s.hurry(p, p.group.leastRank(), pos)
+		s.makeDue(p, p.group.leastRank(), pos)
 	case p.delay == 0 || due.Before(p.due):
 		p.due = due
 		p.cause = pos
@@ -102,7 +102,7 @@ func (s *Set) hold(p *pending, e *stream.Entry, millis uint16) {
 }
 
 // hurry raises p because of the entry at cause.
-func (s *Set) hurry(p *pending, to rank, cause stream.Pos) {
+func (s *Set) makeDue(p *unsentBatch, to rank, cause stream.Pos) {
 	if p.rank == rankHeld {
 		p.cause, p.planned = cause, 0
 		s.lp.Cancel(&p.timer)
@@ -112,7 +112,7 @@ func (s *Set) hurry(p *pending, to rank, cause stream.Pos) {
 
 // raise gives p at least the rank to. A group has one pending in the queues at a
 // time, so an open one raises the sealed one, and is queued when that is sent.
-func (s *Set) raise(p *pending, to rank) {
+func (s *Set) raise(p *unsentBatch, to rank) {
 	if p.rank >= to {
 		return
 	}
@@ -127,15 +127,15 @@ func (s *Set) raise(p *pending, to rank) {
 }
 
 // older reports whether the window has moved by 1/share since p was opened.
-func (s *Set) older(p *pending, share int) bool {
+func (s *Set) older(p *unsentBatch, share int) bool {
 	entries, bytes := s.log.Capacity()
 	return int(s.cursor-p.first) >= entries/share || s.passed.Load()-p.firstBytes >= bytes/int64(share)
 }
 
-// hurryOld makes due what the window has moved away from.
-func (s *Set) hurryOld() {
-	for ; s.young != nil && s.older(s.young, earlyShare); s.young = s.young.links[byAge].next {
-		s.hurry(s.young, rankRoutine, s.cursor-1)
+// makeOldDue makes due what the window has moved away from.
+func (s *Set) makeOldDue() {
+	for ; s.firstRecent != nil && s.older(s.firstRecent, earlyShare); s.firstRecent = s.firstRecent.links[byAge].next {
+		s.makeDue(s.firstRecent, rankRoutine, s.cursor-1)
 	}
 }
 

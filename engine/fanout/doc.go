@@ -77,7 +77,7 @@
 // wait while it is behind (behind.go). Where they do, matching goes on past a full batch,
 // which is then written in pieces (surplus.go).
 //
-// Thread rule: everything is loop only, except Waker.Ring, Set.Active, Set.FloodFrom,
+// Thread rule: everything is loop only, except Waker.Wake, Set.Active, Set.NoisyFrom,
 // Set.BehindFrom and Set.Reached. If a selector or an event panics, only the members
 // of the affected group are ended.
 //

@@ -11,34 +11,34 @@ import (
 )
 
 const (
-	// beatsPerDelay divides a delay into beats, on which its batches fall due together.
+	// flushesPerDelay divides a delay into beats, on which its batches fall due together.
 	// Waking a loop costs as much as three writes. With 16, batches leave 3 % early on
 	// average, and a delay of 250 ms takes at most 65 wake-ups a second.
-	beatsPerDelay = 16
-	// minBeat is the shortest beat. Below it the timers' own resolution does as much.
-	minBeat = 2 * loop.TimerTick
+	flushesPerDelay = 16
+	// minFlushInterval is the shortest beat. Below it the timers' own resolution does as much.
+	minFlushInterval = 2 * loop.TimerTick
 )
 
-// beatOf returns the beat of a delay, or 0 if it is too short to have one.
-func beatOf(millis uint16) time.Duration {
-	beat := (time.Duration(millis)*time.Millisecond - timerSlack) / beatsPerDelay
-	if beat < minBeat {
+// flushInterval returns the beat of a delay, or 0 if it is too short to have one.
+func flushInterval(millis uint16) time.Duration {
+	interval := (time.Duration(millis)*time.Millisecond - timerSlack) / flushesPerDelay
+	if interval < minFlushInterval {
 		return 0
 	}
-	return beat
+	return interval
 }
 
-// onBeat returns the last beat that is not after t.
-func (s *Set) onBeat(t time.Time, beat time.Duration) time.Time {
-	if beat == 0 {
+// lastFlush returns the last beat that is not after t.
+func (s *Set) lastFlush(t time.Time, interval time.Duration) time.Time {
+	if interval == 0 {
 		return t
 	}
-	return t.Add(-(t.Sub(s.lp.Began()) % beat))
+	return t.Add(-(t.Sub(s.lp.Began()) % interval))
 }
 
 // doze is the state of a set that is not rung for routine entries, because all its groups
 // have a delay, and it reads the log at its next beat anyway.
-type doze struct {
+type sleep struct {
 	// Owned by the loop.
 	timer    loop.Timer
 	delays   map[uint16]int // how many subscriptions of groups have each DelayMillis
@@ -56,7 +56,7 @@ type doze struct {
 
 // countDelays adds the delays of a new group's subscriptions, or with -1 removes them.
 func (s *Set) countDelays(g *Group, n int) {
-	d := &s.doze
+	d := &s.sleep
 	for _, sub := range g.subs {
 		millis := sub.DelayMillis
 		d.delays[millis] += n
@@ -73,30 +73,30 @@ func (s *Set) countDelays(g *Group, n int) {
 	}
 }
 
-// dozeOff lets routine entries wait for the next beat, if there is one.
-func (s *Set) dozeOff(now time.Time) {
-	d := &s.doze
-	beat := beatOf(d.shortest)
-	if beat == 0 || s.router == nil || d.on.Load() {
+// sleepUntilFlush lets routine entries wait for the next beat, if there is one.
+func (s *Set) sleepUntilFlush(now time.Time) {
+	d := &s.sleep
+	interval := flushInterval(d.shortest)
+	if interval == 0 || s.router == nil || d.on.Load() {
 		return
 	}
-	s.lp.Schedule(&d.timer, s.onBeat(now, beat).Add(beat))
+	s.lp.Schedule(&d.timer, s.lastFlush(now, interval).Add(interval))
 	d.on.Store(true)
 }
 
 // wakeUp ends a doze early. The flag is cleared before the turn that reads the log, so no
 // entry is missed.
 func (s *Set) wakeUp() {
-	if s.doze.on.Swap(false) {
-		s.lp.Cancel(&s.doze.timer)
+	if s.sleep.on.Swap(false) {
+		s.lp.Cancel(&s.sleep.timer)
 		s.lp.Ring()
 	}
 }
 
-// skipsRing reports whether the set will find a routine entry in time without a ring. Any
+// skipsWake reports whether the set will find a routine entry in time without a ring. Any
 // goroutine, after the append.
-func (s *Set) skipsRing() bool {
-	d := &s.doze
+func (s *Set) skipsWake() bool {
+	d := &s.sleep
 	if !d.on.Load() {
 		return false
 	}
@@ -110,7 +110,7 @@ func (s *Set) skipsRing() bool {
 // is taken only when the entries of the earlier one are matched. Otherwise the time would
 // stand still on a loop that stays behind, and soon no batch would wait.
 func (s *Set) appendedBy(now time.Time) time.Time {
-	d := &s.doze
+	d := &s.sleep
 	if s.cursor >= d.lateUntil && d.skipped.Load() != 0 {
 		d.lateSince = s.lp.Began().Add(time.Duration(d.skipped.Swap(0) - 1))
 		d.lateUntil = s.log.Next()

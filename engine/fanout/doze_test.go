@@ -10,18 +10,18 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// dozeRig has one loop, and a consumer with a delay of 250 ms for each of some sessions.
-type dozeRig struct{ *wakeRig }
+// sleepRig has one loop, and a consumer with a delay of 250 ms for each of some sessions.
+type sleepRig struct{ *wakeRig }
 
-func newDozeRig(t *testing.T, sessions int) dozeRig {
-	r := dozeRig{&wakeRig{Engine: simloop.New(simloop.Config{LogEntries: 1 << 16}), t: t}}
+func newSleepRig(t *testing.T, sessions int) sleepRig {
+	r := sleepRig{&wakeRig{Engine: simloop.New(simloop.Config{LogEntries: 1 << 16}), t: t}}
 	for i := range sessions {
 		r.follow(fmt.Sprint("s", i), 250)
 	}
 	return r
 }
 
-func (r dozeRig) follow(session string, delayMillis uint16) *counting {
+func (r sleepRig) follow(session string, delayMillis uint16) *counting {
 	c, sub := new(counting), subscription(r.t, "a", "session:"+session)
 	sub.DelayMillis = delayMillis
 	c.open(r.Sets[0])
@@ -31,7 +31,7 @@ func (r dozeRig) follow(session string, delayMillis uint16) *counting {
 	return c
 }
 
-func (r dozeRig) passMillisecond() {
+func (r sleepRig) passMillisecond() {
 	r.Clock.Advance(time.Millisecond)
 	settle(r.t, r.Engine)
 }
@@ -39,7 +39,7 @@ func (r dozeRig) passMillisecond() {
 // R1027, R1900, R1901
 func TestRoutineEventsShareWakeUpsAndKeepTheirDeadlines(t *testing.T) {
 	const events, delay = 1000, 250
-	r := newDozeRig(t, events)
+	r := newSleepRig(t, events)
 	before := r.Loops[0].Stats().Wakes
 	for now := range events + delay {
 		if now < events {
@@ -59,14 +59,14 @@ func TestRoutineEventsShareWakeUpsAndKeepTheirDeadlines(t *testing.T) {
 }
 
 // R1027, R1901
-func TestADozingLoopIsRungForWhatCannotWait(t *testing.T) {
-	r := newDozeRig(t, 2)
+func TestASleepingLoopIsWokenForWhatCannotWait(t *testing.T) {
+	r := newSleepRig(t, 2)
 	r.publish("s0")
 	if woken := r.publish("s1"); len(woken) != 0 {
 		t.Fatal("the loop does not doze")
 	}
 	r.Log.Append((&simloop.Event{Session: "s1", Name: "e", Severity: simloop.Error}).Entry())
-	r.Waker.Ring()
+	r.Waker.Wake()
 	settle(t, r.Engine)
 	if got := r.conns[1].seen.Load(); got != 2 {
 		t.Errorf("an urgent event has sent %d events, want 2", got)
@@ -98,7 +98,7 @@ func (anyEvent) Match(stream.Event) bool { return true }
 
 // R1027, R1913
 func TestADelayCountsFromTheEarliestArrival(t *testing.T) {
-	r := newDozeRig(t, 0)
+	r := newSleepRig(t, 0)
 	c, sub := new(counting), subscription(t, "a", "all")
 	sub.Selector, sub.DelayMillis = anyEvent{sub.Selector}, 50
 	c.open(r.Sets[0])
@@ -110,7 +110,7 @@ func TestADelayCountsFromTheEarliestArrival(t *testing.T) {
 		e.Event = lateEvent{ev, waited}
 		r.Log.Append(e)
 	}
-	r.Waker.Ring()
+	r.Waker.Wake()
 	settle(t, r.Engine)
 	for range 30 {
 		r.passMillisecond()
@@ -123,12 +123,12 @@ func TestADelayCountsFromTheEarliestArrival(t *testing.T) {
 // R1901
 func TestALoopThatStaysBehindStillLetsEventsWait(t *testing.T) {
 	const perStep = 128 // what a step matches when its deadline has passed
-	r := newDozeRig(t, 2)
+	r := newSleepRig(t, 2)
 	appendUnread := func(session string, n int) {
 		for range n {
 			r.Log.Append((&simloop.Event{Session: session, Name: "e", Bytes: 100}).Entry())
 		}
-		r.Waker.Ring()
+		r.Waker.Wake()
 	}
 	r.publish("s0") // from now on it dozes
 	appendUnread("s0", perStep)

@@ -7,15 +7,15 @@ const MaxPositions = maxPositions
 func (m *Member) Replaying() bool { return m.tasks != nil }
 
 // Behind tells whether m owes its peer something.
-func (m *Member) Behind() bool { return m.behind() || m.paced }
+func (m *Member) Behind() bool { return m.behind() || m.selfPaced }
 
 // Endings returns how many subscriptions of m have ended and are still owed
 // something.
 func (m *Member) Endings() int { return len(m.subs) - m.Subs() }
 
-// OwedBatches returns the identities of the batches that m's output holds.
-func (m *Member) OwedBatches() (all []*Batch) {
-	if q := m.out.owed; q != nil {
+// UnsentBatches returns the identities of the batches that m's output holds.
+func (m *Member) UnsentBatches() (all []*Batch) {
+	if q := m.out.unsent; q != nil {
 		for _, s := range q.segs {
 			all = append(all, s.b)
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // R1804
-func TestAFloodsBatchYieldsAndTellsItsPublisher(t *testing.T) {
+func TestANoisyPublishersBatchYieldsAndReportsProgress(t *testing.T) {
 	for name, events := range map[string]string{"urgent": "append flood 0:1 sev=error", "half full": "append flood 0:1 size=600"} {
 		d := simloop.NewDriver()
 		script(t, d, `limits look=1 batch=1000
@@ -24,13 +24,13 @@ func TestAFloodsBatchYieldsAndTellsItsPublisher(t *testing.T) {
 			turn budget=4
 			expect c21 [other 0:1]
 			expect c20 nothing`)
-		if at, ok := set.FloodFrom(); !ok || at != first {
+		if at, ok := set.NoisyFrom(); !ok || at != first {
 			t.Errorf("%s: the flood is unwritten from %d (%t), want %d", name, at, ok, first)
 		}
 		var told bool
 		set.OnProgress = func() { told = true }
 		script(t, d, "drain\nexpect c1..c20 [flood 0:1]")
-		if _, ok := set.FloodFrom(); ok || !told {
+		if _, ok := set.NoisyFrom(); ok || !told {
 			t.Errorf("%s: after the writes, unwritten: %t, progress reported: %t", name, ok, told)
 		}
 	}

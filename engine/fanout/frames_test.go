@@ -19,27 +19,27 @@ func framesOf(sizes ...int) (batch []byte, frames [][]byte) {
 // The frames that the kernel took, and one more, are accepted; the rest of that
 // one is owed, and nothing else.
 func TestSendFrames(t *testing.T) {
-	f := func(room, accepted int, owed int64) {
+	f := func(room, accepted int, unsent int64) {
 		t.Helper()
 		s := &fullSocket{room: room}
 		var o Output
 		o.Init(s)
 		batch, frames := framesOf(3, 1, 5)
-		if got := o.SendFrames(batch, frames); got != accepted || o.OwedBytes() != owed {
-			t.Fatalf("room %d: %d accepted and %d owed, want %d and %d", room, got, o.OwedBytes(), accepted, owed)
+		if got := o.SendFrames(batch, frames); got != accepted || o.UnsentBytes() != unsent {
+			t.Fatalf("room %d: %d accepted and %d owed, want %d and %d", room, got, o.UnsentBytes(), accepted, unsent)
 		}
 		if o.TakenBytes() != int64(min(room, len(batch))) {
 			t.Errorf("room %d: %d bytes taken", room, o.TakenBytes())
 		}
-		if owed > 0 {
+		if unsent > 0 {
 			if got := o.SendFrames(batch, frames); got != 0 {
 				t.Errorf("room %d: %d were accepted while bytes are owed", room, got)
 			}
 		}
 		clear(batch) // it was borrowed
 		s.room = 100
-		if !o.Flush() || o.OwedBytes() != 0 {
-			t.Errorf("room %d: %d bytes are left", room, o.OwedBytes())
+		if !o.Flush() || o.UnsentBytes() != 0 {
+			t.Errorf("room %d: %d bytes are left", room, o.UnsentBytes())
 		}
 		if want := bytes.Join(frames[:accepted], nil); !bytes.Equal(s.got.Bytes(), want) {
 			t.Errorf("room %d: %q came, want %q", room, s.got.Bytes(), want)
@@ -90,8 +90,8 @@ func TestSendFramesEdges(t *testing.T) {
 	o.Init(broken)
 	batch, frames := framesOf(3, 4)
 	for range 2 {
-		if n := o.SendFrames(batch, frames); n != 2 || !o.Dead() || o.OwedBytes() != 0 {
-			t.Errorf("%d accepted, dead %v, %d owed", n, o.Dead(), o.OwedBytes())
+		if n := o.SendFrames(batch, frames); n != 2 || !o.Dead() || o.UnsentBytes() != 0 {
+			t.Errorf("%d accepted, dead %v, %d owed", n, o.Dead(), o.UnsentBytes())
 		}
 	}
 	if broken.writes != 1 {
@@ -122,7 +122,7 @@ func TestSendFramesAnyRoom(t *testing.T) {
 		var o Output
 		o.Init(s)
 		sent, start := 0, 0
-		for steps := 0; sent < len(frames) || o.OwedBytes() > 0; steps++ {
+		for steps := 0; sent < len(frames) || o.UnsentBytes() > 0; steps++ {
 			if steps > 10_000 {
 				t.Fatalf("seed %d: no end", seed)
 			}
@@ -135,8 +135,8 @@ func TestSendFramesAnyRoom(t *testing.T) {
 				start += len(f)
 			}
 			sent += n
-			if owed := o.OwedBytes(); n > 0 && owed > int64(len(frames[sent-1])) {
-				t.Fatalf("seed %d: %d bytes are owed", seed, owed)
+			if unsent := o.UnsentBytes(); n > 0 && unsent > int64(len(frames[sent-1])) {
+				t.Fatalf("seed %d: %d bytes are owed", seed, unsent)
 			}
 		}
 		if !bytes.Equal(s.got.Bytes(), batch) {

@@ -28,8 +28,8 @@ type Group struct {
 
 	prev, next *Group // in the ring of groups with this key
 
-	open   *pending // collects matches; nil if there are none
-	sealed *pending // is being written; nil if none is
+	open   *unsentBatch // collects matches; nil if there are none
+	sealed *unsentBatch // is being written; nil if none is
 	// How the sealed batch is encoded.
 	compress bool
 	singly   bool // each event on its own, once for all loops

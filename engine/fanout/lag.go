@@ -34,10 +34,10 @@ func (m *Member) enqueue(b *Batch) {
 		r := &b.recs[i]
 		switch q := m.QueuedBytes(); {
 		case q > lim.HardBytes && lim.StallAfter == 0 && !keeps:
-			m.set.cutUndo(m, CutHard, b.recs[i:])
+			m.set.disconnectUndoing(m, DisconnectHardLimit, b.recs[i:])
 			return
 		case q > lim.HardBytes && !r.trailer && (i == 0 || r.entry != b.recs[i-1].entry):
-			m.pace(b.recs[i:]) // a cursor cannot stand between two copies of an entry
+			m.switchToLog(b.recs[i:]) // a cursor cannot stand between two copies of an entry
 			return
 		case q > lim.SoftBytes && sheds && r.entry.Droppable:
 			m.shedRecord(r)
@@ -144,7 +144,7 @@ func (m *Member) upToDate() {
 		if m.lag != nil && len(m.lag.dropped) > 0 {
 			m.rebase()
 		}
-		if m.out.owed == nil {
+		if m.out.unsent == nil {
 			m.setLagging(false)
 		}
 	}
@@ -210,7 +210,7 @@ func (m *Member) Delivered() []Position {
 	// Roll each session back to its position before its first unsent record.
 	seen := make(map[memberPosKey]bool)
 	first := func(r *Record) { m.undo(r, all, seen) }
-	m.out.unsent(first)
+	m.out.eachUnsent(first)
 	if m.lag != nil {
 		m.lag.queue.each(first)
 	}

@@ -81,7 +81,7 @@ func TestLaggardsShareBatches(t *testing.T) {
 		}
 	}
 	settle(t, e)
-	batch := func(i int) *fanout.Batch { return conns[i].Member.OwedBatches()[0] }
+	batch := func(i int) *fanout.Batch { return conns[i].Member.UnsentBatches()[0] }
 	if batch(0) != batch(1) || batch(1) != batch(2) {
 		t.Error("laggards that stand at the same record have batches of their own")
 	}
@@ -216,12 +216,12 @@ func TestPanickingOwner(t *testing.T) {
 	other := e.Connect("other", 0, simloop.Unlimited, false)
 	other.Subscribe(subscription(t, "a", "all"), fanout.Plan{})
 	settle(t, e)
-	conns[0].OnCut = func(fanout.Cut) { panic("owner") }
+	conns[0].OnCut = func(fanout.DisconnectReason) { panic("owner") }
 	ev := event("s1", 1)
 	ev.Attrs = []string{"k=bad"}
 	e.Append(ev)
 	settle(t, e)
-	if conns[1].Reason != fanout.CutPanic || conns[2].Reason != fanout.CutPanic {
+	if conns[1].Reason != fanout.DisconnectPanic || conns[2].Reason != fanout.DisconnectPanic {
 		t.Error("members of the group were not cut")
 	}
 	if got := frameTexts(t, other); len(got) != 2 {
@@ -241,8 +241,8 @@ func TestSendBorrowed(t *testing.T) {
 	copy(frame, "[reply mangled!]")
 	c.Out.SendBorrowed(frame)
 	copy(frame, "................")
-	if c.Out.OwedBytes() != 28 || c.Out.TakenBytes() != 4 {
-		t.Errorf("%d owed, %d taken", c.Out.OwedBytes(), c.Out.TakenBytes())
+	if c.Out.UnsentBytes() != 28 || c.Out.TakenBytes() != 4 {
+		t.Errorf("%d owed, %d taken", c.Out.UnsentBytes(), c.Out.TakenBytes())
 	}
 	c.Socket.Room(simloop.Unlimited)
 	settle(t, e)

@@ -16,7 +16,7 @@ type step struct {
 
 	// Of the entry that is being matched.
 	arrival time.Time
-	flood   bool // see Set.IsFlood
+	noisy   bool // see Set.IsFlood
 }
 
 // matchNew reads the log from the cursor, gives each matching group a record, and
@@ -45,7 +45,7 @@ func (s *Set) matchNew(now, deadline time.Time) {
 		hits := s.match(e, candidates)
 		if len(hits) > 0 {
 			s.step.arrival = s.step.since.Add(-e.Waited())
-			s.step.flood = s.IsFlood != nil && s.IsFlood(e)
+			s.step.noisy = s.IsFlood != nil && s.IsFlood(e)
 		}
 		for _, h := range hits {
 			s.addHit(e, h)
@@ -59,11 +59,11 @@ func (s *Set) matchNew(now, deadline time.Time) {
 	s.passed.Store(s.step.bytes)
 	s.setCursor(p)
 	if s.unsent.head != nil {
-		s.dozeOff(now)
+		s.sleepUntilFlush(now)
 	}
-	s.hurryOld()
-	s.unpark()
-	s.skimPlan()
+	s.makeOldDue()
+	s.releaseWaiting()
+	s.planSkipping()
 	s.deactivate()
 	if s.OnProgress != nil {
 		s.OnProgress()
@@ -124,15 +124,15 @@ func (s *Set) addHit(e *stream.Entry, h groupSub) {
 func (s *Set) endOnPanic(g *Group) {
 	if r := recover(); r != nil {
 		s.lp.CountPanic(r)
-		s.endGroup(g, CutPanic)
+		s.endGroup(g, DisconnectPanic)
 	}
 }
 
 // endGroup cuts all members of g.
-func (s *Set) endGroup(g *Group, c Cut) {
+func (s *Set) endGroup(g *Group, c DisconnectReason) {
 	for _, m := range slices.Clone(g.members) {
 		if m != nil {
-			s.cut(m, c)
+			s.disconnect(m, c)
 		}
 	}
 }
@@ -145,7 +145,7 @@ func (s *Set) overrun() {
 	s.passed.Store(s.log.TotalBytes())
 	s.setCursor(s.log.Next())
 	for _, g := range s.allGroups() {
-		s.endGroup(g, CutOverrun)
+		s.endGroup(g, DisconnectOverrun)
 	}
-	s.unpark()
+	s.releaseWaiting()
 }

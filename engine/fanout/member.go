@@ -6,22 +6,22 @@ import (
 )
 
 // Cut is why a member was ended by the engine.
-type Cut uint8
+type DisconnectReason uint8
 
 // Reasons for ending a member.
 const (
-	CutHard    Cut = iota + 1 // it owes its peer more than HardBytes
-	CutOverrun                // the log no longer holds what it is owed
-	CutPanic                  // serving it failed inside the relay
+	DisconnectHardLimit DisconnectReason = iota + 1 // it owes its peer more than HardBytes
+	DisconnectOverrun                               // the log no longer holds what it is owed
+	DisconnectPanic                                 // serving it failed inside the relay
 )
 
-func (c Cut) String() string {
+func (c DisconnectReason) String() string {
 	switch c {
-	case CutHard:
+	case DisconnectHardLimit:
 		return "hard-limit"
-	case CutOverrun:
+	case DisconnectOverrun:
 		return "log-overrun"
-	case CutPanic:
+	case DisconnectPanic:
 		return "internal-error"
 	}
 	return "none"
@@ -43,7 +43,7 @@ type Owner interface {
 	Finished()
 	// Cut is called when the engine has ended the member. The output still holds
 	// its unsent frames, and Delivered still works.
-	Cut(Cut)
+	Cut(DisconnectReason)
 }
 
 // NoSubscriptions implements every method of Owner except Cut. Embed it in an
@@ -179,21 +179,21 @@ type Member struct {
 	finite bool // ends with its replay
 
 	// Owned by the loop.
-	state   state
-	replays bool        // CatchUp: the first task has begun
-	queued  bool        // in set.ready
-	parked  bool        // in set.waiting or set.unparked
-	lags    bool        // Live: counted in group.lagging
-	paced   bool        // CatchUp: left its group with a full queue; subs are unchanged
-	watched bool        // in set.watched
-	place   int32       // Live: in group.members
-	answers bool        // Live: a reply or Finish waits for the group's next batch
-	mirror  mirrorState // unless mirrorNone, it is in set.mirrors
-	group   *Group      // Live
-	subs    []*Sub      // unchanged while the member is live
-	cursor  stream.Pos  // CatchUp: next position of the log to read; Live: it needs no earlier record
-	since   stream.Pos  // when subs last changed; it cannot join a group earlier
-	start   stream.Pos  // the group's positions hold for it from here on
+	state     state
+	replays   bool        // CatchUp: the first task has begun
+	queued    bool        // in set.ready
+	waiting   bool        // in set.waiting or set.unparked
+	lags      bool        // Live: counted in group.lagging
+	selfPaced bool        // CatchUp: left its group with a full queue; subs are unchanged
+	watched   bool        // in set.watched
+	place     int32       // Live: in group.members
+	answers   bool        // Live: a reply or Finish waits for the group's next batch
+	mirror    mirrorState // unless mirrorNone, it is in set.mirrors
+	group     *Group      // Live
+	subs      []*Sub      // unchanged while the member is live
+	cursor    stream.Pos  // CatchUp: next position of the log to read; Live: it needs no earlier record
+	since     stream.Pos  // when subs last changed; it cannot join a group earlier
+	start     stream.Pos  // the group's positions hold for it from here on
 
 	finishAt stream.Pos // 0 until Finish was called
 
@@ -254,7 +254,7 @@ func (s *Set) InitMember(m *Member, out *Output, owner Owner, finite bool) {
 // QueuedBytes returns Q: the bytes accepted for the connection and not handed
 // to the kernel.
 func (m *Member) QueuedBytes() int64 {
-	n := m.out.OwedBytes()
+	n := m.out.UnsentBytes()
 	if m.lag != nil {
 		n += m.lag.queue.bytes
 	}
@@ -266,8 +266,8 @@ func (m *Member) QueuedBytes() int64 {
 
 // eventBytes returns the part of QueuedBytes that is events.
 func (m *Member) eventBytes() (n int64) {
-	if m.out.owed != nil {
-		n = m.out.owed.events
+	if m.out.unsent != nil {
+		n = m.out.unsent.events
 	}
 	if m.lag != nil {
 		n += m.lag.queue.bytes
@@ -293,7 +293,7 @@ func (m *Member) Subs() int {
 }
 
 // behind reports whether something is owed, so that new entries have to queue.
-func (m *Member) behind() bool { return m.out.owed != nil || m.records() > 0 }
+func (m *Member) behind() bool { return m.out.unsent != nil || m.records() > 0 }
 
 // records returns how many records wait behind the output.
 func (m *Member) records() int {
@@ -324,7 +324,7 @@ func (m *Member) proceed() {
 	if m.queued {
 		return
 	}
-	canCatchUp := m.state == stateCatchUp && !m.behind() && !m.parked
+	canCatchUp := m.state == stateCatchUp && !m.behind() && !m.waiting
 	if canCatchUp || m.loading() {
 		m.queued = true
 		m.set.ready[m.distance()].push(m)
@@ -333,9 +333,9 @@ func (m *Member) proceed() {
 }
 
 // park waits until the set's cursor moves.
-func (m *Member) park() {
-	if !m.parked {
-		m.parked = true
+func (m *Member) waitForMatcher() {
+	if !m.waiting {
+		m.waiting = true
 		m.set.waiting = append(m.set.waiting, m)
 		m.set.lp.Ring() // the entries ahead may not have woken the loop
 	}
@@ -406,9 +406,9 @@ func (m *Member) detach(undo []Record) {
 }
 
 // cut ends m for reason c and tells its owner.
-func (s *Set) cut(m *Member, c Cut) { s.cutUndo(m, c, nil) }
+func (s *Set) disconnect(m *Member, c DisconnectReason) { s.disconnectUndoing(m, c, nil) }
 
-func (s *Set) cutUndo(m *Member, c Cut, undo []Record) {
+func (s *Set) disconnectUndoing(m *Member, c DisconnectReason, undo []Record) {
 	if m.state == stateEnded {
 		return
 	}

@@ -45,7 +45,7 @@ func TestRoundVisitsEachMemberOnce(t *testing.T) {
 // TestCompactMovesOnlyTheLast: FANOUT-2. A large group's tombstones cost one move
 // each.
 func TestCompactMovesOnlyTheLast(t *testing.T) {
-	g := &Group{sealed: &pending{}}
+	g := &Group{sealed: &unsentBatch{}}
 	for i := range int32(10) {
 		g.members = append(g.members, &Member{group: g, place: i})
 	}

@@ -37,18 +37,18 @@ type PayingOwner interface {
 }
 
 // bill is what a member is charged.
-type bill struct {
+type charge struct {
 	account  *share.Account
 	own      int64       // for its Subs and replays
 	replies  int64       // for output that is not events
-	list     *billedList // nil while its subscriptions are ordinary
+	list     *listCharge // nil while its subscriptions are ordinary
 	retained Selector
 }
 
-// billedList is the charge for a list of subscriptions, which stands for their group.
+// listCharge is the charge for a list of subscriptions, which stands for their group.
 // It does not wait for the group, so that members in CatchUp cannot overdraw the account
 // by joining.
-type billedList struct {
+type listCharge struct {
 	key     listKey
 	bytes   int64
 	members int
@@ -81,21 +81,21 @@ func (p *Plan) SizeBytes() int64 {
 
 // SizeBytes estimates the memory of the member's subscriptions and replays.
 func (m *Member) SizeBytes() int64 {
-	own, list := m.measure(m.set.bills[m].waitingSelector(m))
+	own, list := m.measure(m.set.charges[m].waitingSelector(m))
 	return own + list
 }
 
 // Retain charges the member for a selector that its owner keeps for mirrors, also while
 // none has started. It replaces the earlier one; s may be nil.
 func (m *Member) Retain(s Selector) {
-	if b := m.bill(); b != nil {
+	if b := m.charge(); b != nil {
 		b.retained = s
 		m.meter()
 	}
 }
 
 // waitingSelector returns the retained selector, unless it is one of m.subs. b may be nil.
-func (b *bill) waitingSelector(m *Member) Selector {
+func (b *charge) waitingSelector(m *Member) Selector {
 	if b == nil || m.mirror >= mirrorFollows {
 		return nil
 	}
@@ -128,17 +128,17 @@ func (m *Member) measure(waiting Selector) (own, list int64) {
 // and when the member comes to rest or ends.
 func (m *Member) meter() {
 	s := m.set
-	b := s.bills[m]
+	b := s.charges[m]
 	waiting := b.waitingSelector(m)
 	own, listBytes := m.measure(waiting)
 	charged := own+listBytes > OrdinaryBytes
 	if charged {
-		b = m.bill()
+		b = m.charge()
 	}
 	if b == nil {
 		return
 	}
-	var list *billedList
+	var list *listCharge
 	if charged {
 		list = s.enterList(m.listKey(b.account, waiting), listBytes)
 	} else {
@@ -159,10 +159,10 @@ func (m *Member) listKey(account *share.Account, waiting Selector) listKey {
 	return listKey{account, maphash.Bytes(listSeed, s.key)}
 }
 
-func (s *Set) enterList(key listKey, bytes int64) *billedList {
+func (s *Set) enterList(key listKey, bytes int64) *listCharge {
 	l := s.lists[key]
 	if l == nil {
-		l = &billedList{key: key, bytes: bytes}
+		l = &listCharge{key: key, bytes: bytes}
 		s.lists[key] = l
 		key.account.Charge(bytes)
 	}
@@ -171,7 +171,7 @@ func (s *Set) enterList(key listKey, bytes int64) *billedList {
 }
 
 // leaveList does nothing with nil.
-func (s *Set) leaveList(l *billedList) {
+func (s *Set) leaveList(l *listCharge) {
 	if l == nil {
 		return
 	}
@@ -186,9 +186,9 @@ func (s *Set) leaveList(l *billedList) {
 // has become empty. It returns the account if it charges anything.
 func (m *Member) meterReplies() *share.Account {
 	bytes := m.QueuedBytes() - m.eventBytes()
-	b := m.set.bills[m]
+	b := m.set.charges[m]
 	if bytes > ordinaryReplyBytes && m.state != stateEnded {
-		b = m.bill()
+		b = m.charge()
 	} else {
 		bytes = 0
 	}
@@ -201,7 +201,7 @@ func (m *Member) meterReplies() *share.Account {
 		return b.account
 	}
 	if b.list == nil {
-		delete(m.set.bills, m)
+		delete(m.set.charges, m)
 	}
 	return nil
 }
@@ -209,24 +209,24 @@ func (m *Member) meterReplies() *share.Account {
 // limitReplies cuts a member that leaves many replies unread while its account has no room.
 func (m *Member) limitReplies() {
 	if account := m.meterReplies(); account != nil && !account.Admit() {
-		m.set.cut(m, CutHard)
+		m.set.disconnect(m, DisconnectHardLimit)
 	}
 }
 
 // bill returns the member's bill, which may be new, or nil if its owner does not pay.
-func (m *Member) bill() *bill {
+func (m *Member) charge() *charge {
 	s := m.set
-	if b := s.bills[m]; b != nil {
+	if b := s.charges[m]; b != nil {
 		return b
 	}
 	owner, ok := m.owner.(PayingOwner)
 	if !ok {
 		return nil
 	}
-	if s.bills == nil {
-		s.bills, s.lists = map[*Member]*bill{}, map[listKey]*billedList{}
+	if s.charges == nil {
+		s.charges, s.lists = map[*Member]*charge{}, map[listKey]*listCharge{}
 	}
-	b := &bill{account: owner.Account()}
-	s.bills[m] = b
+	b := &charge{account: owner.Account()}
+	s.charges[m] = b
 	return b
 }

@@ -44,7 +44,7 @@ const (
 	mirrorLoads               // it sends the snapshot, and reads the log by itself
 	mirrorFollows             // it is in Member.subs
 	mirrorAhead               // it is still there, but selects nothing; it reads the log by itself
-	mirrorLapsed              // it is still there, but selects and reads nothing
+	mirrorStale               // it is still there, but selects and reads nothing
 )
 
 // StartMirror starts mi in place of the member's earlier mirror.
@@ -164,7 +164,7 @@ func (m *Member) readChanges(mi *Mirror) (arrived bool) {
 	wentAhead := mi.sub.from == never
 	needsSnapshot := overtaken || (wentAhead && mi.lateBytes > max(m.set.limits.SoftBytes, mi.bytes))
 	if needsSnapshot && m.mirror == mirrorAhead {
-		m.lapse()
+		m.needSnapshot()
 	} else if needsSnapshot {
 		m.renewMirror()
 	}
@@ -181,8 +181,8 @@ func (m *Member) follow(mi *Mirror) {
 
 // lapse stops the mirror's delivery. The member keeps its group and its list of
 // subscriptions, on which shedding and pacing rely, until it is up to date.
-func (m *Member) lapse() {
-	m.set.mirrors[m].sub.from, m.mirror = never, mirrorLapsed
+func (m *Member) needSnapshot() {
+	m.set.mirrors[m].sub.from, m.mirror = never, mirrorStale
 	m.dropMirrored()
 }
 
@@ -202,7 +202,7 @@ func (m *Member) queueable(b *Batch) *Batch {
 		if m.QueuedBytes()+int64(b.size) <= min(room, lim.HardBytes) {
 			return b
 		}
-		m.lapse()
+		m.needSnapshot()
 	}
 	if !slices.ContainsFunc(b.recs, m.mirrored) {
 		return b

@@ -38,14 +38,14 @@ func (s *state) change(key int) {
 	e.Sequenced = false
 	s.rows[ev.Name], s.snapshot = e, nil
 	s.Log.Append(e)
-	s.Waker.Ring()
+	s.Waker.Wake()
 }
 
 // viewer is a connection with a mirror of the state.
 type viewer struct {
 	*modelConn
-	lapsed      bool
-	delayMillis uint16
+	needsSnapshot bool
+	delayMillis   uint16
 }
 
 func (s *state) connect(coding fanout.Coding) *viewer {
@@ -60,11 +60,11 @@ func (s *state) mirror(v *viewer) {
 	if s.snapshot == nil {
 		s.snapshot = &fanout.Snapshot{Entries: slices.Collect(maps.Values(s.rows))}
 	}
-	v.lapsed = false
+	v.needsSnapshot = false
 	v.Member.StartMirror(&fanout.Mirror{
 		Selector: subscription(s.t, "", "session:rows").Selector, DelayMillis: v.delayMillis,
 		Begin: []byte("[begin]"), Snapshot: []*fanout.Snapshot{s.snapshot}, End: []byte("[end]"),
-		Next: s.Log.Next(), Lapsed: func() { v.lapsed = true },
+		Next: s.Log.Next(), Lapsed: func() { v.needsSnapshot = true },
 	})
 }
 
@@ -73,7 +73,7 @@ func (s *state) mirror(v *viewer) {
 func (s *state) drain(v *viewer) (events []int64, snapshots int) {
 	s.t.Helper()
 	v.Socket.Room(simloop.Unlimited)
-	for settle(s.t, s.Engine); v.lapsed; settle(s.t, s.Engine) {
+	for settle(s.t, s.Engine); v.needsSnapshot; settle(s.t, s.Engine) {
 		s.mirror(v)
 	}
 	frames, _, err := simloop.ParseFrames(v.textBefore(len(v.Socket.Received())))
@@ -108,7 +108,7 @@ func TestMirrorsConvergeAndCostNoEvent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for long on one goroutine")
 	}
-	lapses := 0
+	renewals := 0
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		s := newState(t, simloop.Config{LogEntries: 1 << 14, Limits: fanout.Limits{
@@ -137,8 +137,8 @@ func TestMirrorsConvergeAndCostNoEvent(t *testing.T) {
 				s.Append(ev)
 			case step < 6:
 				v.Socket.Room([]int{0, 150, 5000, simloop.Unlimited}[random.IntN(4)])
-			case v.lapsed:
-				lapses++
+			case v.needsSnapshot:
+				renewals++
 				s.mirror(v)
 			case step == 6 && random.IntN(8) == 0:
 				s.mirror(v)
@@ -155,13 +155,13 @@ func TestMirrorsConvergeAndCostNoEvent(t *testing.T) {
 			}
 		}
 	}
-	if lapses == 0 {
+	if renewals == 0 {
 		t.Error("no mirror has lapsed")
 	}
 }
 
 // Covers R1126 and R1127.
-func TestRowsThatTurnTheLogOverCutNobody(t *testing.T) {
+func TestRowsThatTurnTheLogOverDisconnectNobody(t *testing.T) {
 	for name, block := range map[string]func(*state, *viewer){
 		"in the snapshot": func(s *state, v *viewer) { v.Socket.Room(150); s.mirror(v) },
 		"live":            func(s *state, v *viewer) { s.mirror(v); settle(t, s.Engine); v.Socket.Stall() },

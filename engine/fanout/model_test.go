@@ -63,16 +63,16 @@ type modelSub struct {
 	until  stream.Pos
 	abrupt bool // it ended without what was live before
 
-	named   []*owed          // replay of sessions by name, in order
-	all     map[string]*owed // replay of every session
-	resumed *resumed         // replay in arrival order
+	named   []*expectedReplay          // replay of sessions by name, in order
+	all     map[string]*expectedReplay // replay of every session
+	resumed *resumed                   // replay in arrival order
 
 	walk
 }
 
 // owed is the replay of one session: what was held of it, and what is known of
 // how it went.
-type owed struct {
+type expectedReplay struct {
 	session   string
 	entries   []*stream.Entry
 	exhausted bool
@@ -86,8 +86,8 @@ type owed struct {
 }
 
 // snapshot returns what a session holds after a position.
-func (m *model) snapshot(session string, after stream.Sequence) *owed {
-	o := &owed{session: session}
+func (m *model) snapshot(session string, after stream.Sequence) *expectedReplay {
+	o := &expectedReplay{session: session}
 	r, exhausted, earliest := m.engine.Buffers.Start(session, after, m.engine.Log.Next())
 	o.exhausted, o.earliest = exhausted, earliest
 	o.entries, _, _, _ = m.engine.Buffers.Next(&r, nil, 1<<30, 1<<30)
@@ -167,7 +167,7 @@ func (m *model) subscribe(c *modelConn, sub *fanout.Sub, plan fanout.Plan) {
 		s.resumed = m.resume(plan.Resume)
 	}
 	if plan.All {
-		s.all = map[string]*owed{}
+		s.all = map[string]*expectedReplay{}
 		for _, name := range m.sessions() {
 			s.all[name] = m.snapshot(name, stream.Sequence{Seq: -1})
 		}

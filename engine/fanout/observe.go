@@ -40,7 +40,7 @@ func (m *Member) State() State {
 	if m.lag != nil {
 		s.ShedEvents = m.lag.shed
 	}
-	m.out.unsent(func(r *Record) {
+	m.out.eachUnsent(func(r *Record) {
 		if r.entry != nil {
 			s.LagEvents++
 		}

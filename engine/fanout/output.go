@@ -68,10 +68,10 @@ func (s segment) startsInside() bool {
 //
 // After a transport error it discards everything; the loop reports the close.
 type Output struct {
-	tr    Sink
-	owed  *owed // nil when everything is written, the usual case
-	taken int64 // total bytes written to the kernel
-	dead  bool
+	tr     Sink
+	unsent *unsentQueue // nil when everything is written, the usual case
+	taken  int64        // total bytes written to the kernel
+	dead   bool
 
 	streams bool   // tr is a *streamSink
 	coding  uint16 // 1 + the index in Set.codings; 0 for none
@@ -80,7 +80,7 @@ type Output struct {
 }
 
 // owed is what the kernel has not taken yet: at least one byte.
-type owed struct {
+type unsentQueue struct {
 	segs   []segment
 	bytes  int64 // in segs
 	events int64 // the part of bytes that is events
@@ -101,12 +101,12 @@ type Sink interface {
 // Init sets the transport. It is called once, before anything else.
 func (o *Output) Init(tr Sink) { o.tr = tr }
 
-// OwedBytes returns the bytes that the kernel has not taken yet.
-func (o *Output) OwedBytes() int64 {
-	if o.owed == nil {
+// UnsentBytes returns the bytes that the kernel has not taken yet.
+func (o *Output) UnsentBytes() int64 {
+	if o.unsent == nil {
 		return 0
 	}
-	return o.owed.bytes
+	return o.unsent.bytes
 }
 
 // TakenBytes returns how many bytes the kernel has taken so far.
@@ -127,7 +127,7 @@ func (o *Output) Send(frame []byte) {
 	if o.dead || len(frame) == 0 {
 		return
 	}
-	q := o.owed
+	q := o.unsent
 	if q == nil && o.streams {
 		b := new(Batch)
 		o.appendText(b, frame)
@@ -155,7 +155,7 @@ func (o *Output) SendBorrowed(frame []byte) {
 		return
 	}
 	n := 0
-	if o.owed == nil {
+	if o.unsent == nil {
 		if n = o.write(frame); n == len(frame) || o.dead {
 			return
 		}
@@ -172,7 +172,7 @@ func (o *Output) SendFrames(batch []byte, frames [][]byte) (accepted int) {
 	if o.dead {
 		return len(frames)
 	}
-	if o.owed != nil || len(frames) == 0 {
+	if o.unsent != nil || len(frames) == 0 {
 		return 0
 	}
 	if o.streams {
@@ -198,14 +198,14 @@ func (o *Output) SendUrgent(frame []byte) {
 	if o.dead || len(frame) == 0 {
 		return
 	}
-	if o.owed == nil {
+	if o.unsent == nil {
 		o.Send(frame)
-		if q := o.owed; q != nil {
+		if q := o.unsent; q != nil {
 			q.urgent = int32(len(q.segs))
 		}
 		return
 	}
-	q := o.owed
+	q := o.unsent
 	at := q.boundary()
 	end := o.insert(at, frame, true)
 	if int(q.ordered) > at {
@@ -220,7 +220,7 @@ func (o *Output) sendReply(frame []byte) {
 	if o.dead || len(frame) == 0 {
 		return
 	}
-	q := o.owed
+	q := o.unsent
 	if q == nil {
 		o.sendOrdered(frame)
 		return
@@ -237,14 +237,14 @@ func (o *Output) sendReply(frame []byte) {
 // sendOrdered is Send for a frame that replies must not overtake.
 func (o *Output) sendOrdered(frame []byte) {
 	o.Send(frame)
-	if q := o.owed; q != nil {
+	if q := o.unsent; q != nil {
 		q.ordered = int32(len(q.segs))
 	}
 }
 
 // boundary returns the index at which to insert the next urgent frame. A
 // segment that starts inside a frame is split at the end of that frame.
-func (q *owed) boundary() int {
+func (q *unsentQueue) boundary() int {
 	if q.urgent > 0 {
 		return int(q.urgent)
 	}
@@ -252,10 +252,10 @@ func (q *owed) boundary() int {
 	if !first.startsInside() {
 		return 0
 	}
-	if cut := first.b.frameEnd(first.off); cut < first.end {
+	if split := first.b.frameEnd(first.off); split < first.end {
 		first.b.refs++
-		q.segs[0].end = cut
-		q.segs = slices.Insert(q.segs, 1, segment{b: first.b, off: cut, end: first.end})
+		q.segs[0].end = split
+		q.segs = slices.Insert(q.segs, 1, segment{b: first.b, off: split, end: first.end})
 		if q.ordered > 0 {
 			q.ordered++
 		}
@@ -275,7 +275,7 @@ const (
 // merge is set, a small frame is appended to a preceding buffer of small
 // frames.
 func (o *Output) insert(at int, frame []byte, merge bool) (end int) {
-	q := o.owed
+	q := o.unsent
 	if merge && at > 0 && len(frame) <= smallFrame {
 		if s := &q.segs[at-1]; s.b.own && s.b.refs == 1 && s.end == len(s.b.bytes) && s.end < ownBytes {
 			o.appendText(s.b, frame)
@@ -302,7 +302,7 @@ func (o *Output) writeBatch(b *Batch) bool {
 		return true
 	}
 	n := 0
-	if o.owed == nil {
+	if o.unsent == nil {
 		n = o.write(b.bytes)
 		if o.streams {
 			o.stream().add(b, 0, n)
@@ -318,23 +318,23 @@ func (o *Output) writeBatch(b *Batch) bool {
 // push queues b from offset off and asks for writability.
 func (o *Output) push(b *Batch, off int) {
 	b.refs++
-	o.owe(segment{b: b, off: off, end: len(b.bytes)})
+	o.appendUnsent(segment{b: b, off: off, end: len(b.bytes)})
 	o.tr.WantWritable()
 }
 
-func (o *Output) owe(s segment) {
-	q := o.owed
+func (o *Output) appendUnsent(s segment) {
+	q := o.unsent
 	if q == nil {
-		q = new(owed)
+		q = new(unsentQueue)
 		q.segs = q.one[:0]
-		o.owed = q
+		o.unsent = q
 	}
 	q.segs = append(q.segs, s)
 	q.count(s.b, s.end-s.off)
 }
 
 // count adds n bytes of b to what is owed.
-func (q *owed) count(b *Batch, n int) {
+func (q *unsentQueue) count(b *Batch, n int) {
 	q.bytes += int64(n)
 	if len(b.recs) > 0 {
 		q.events += int64(n)
@@ -358,12 +358,12 @@ const writesAtOnce = 64
 // Flush writes until the kernel's buffer is full or writesAtOnce is reached,
 // and then asks for writability. It reports whether everything was written.
 func (o *Output) Flush() bool {
-	for n := 0; o.owed != nil && !o.dead; n++ {
+	for n := 0; o.unsent != nil && !o.dead; n++ {
 		if n == writesAtOnce {
 			o.tr.WantWritable()
 			return false
 		}
-		q := o.owed
+		q := o.unsent
 		s := &q.segs[0]
 		n := o.write(s.b.bytes[s.off:s.end])
 		if o.dead {
@@ -386,12 +386,12 @@ func (o *Output) Flush() bool {
 
 // shift drops the first segment and gives memory back when none is left.
 func (o *Output) shift() {
-	q := o.owed
+	q := o.unsent
 	q.segs[0] = segment{}
 	q.segs = q.segs[1:]
 	q.urgent, q.ordered = max(q.urgent-1, 0), max(q.ordered-1, 0)
 	if len(q.segs) == 0 {
-		o.owed = nil
+		o.unsent = nil
 	}
 }
 
@@ -404,8 +404,8 @@ func (o *Output) release(b *Batch) {
 
 // Discard drops all unsent bytes and frees their memory.
 func (o *Output) Discard() {
-	if q := o.owed; q != nil {
-		o.owed = nil
+	if q := o.unsent; q != nil {
+		o.unsent = nil
 		for _, s := range q.segs {
 			o.release(s.b)
 		}
@@ -420,10 +420,10 @@ func (o *Output) Kill() {
 
 // DropUnsent drops all unsent bytes except the rest of a partly written frame.
 func (o *Output) DropUnsent() {
-	if o.owed == nil {
+	if o.unsent == nil {
 		return
 	}
-	keep := o.owed.segs[0]
+	keep := o.unsent.segs[0]
 	if !keep.startsInside() {
 		o.Discard()
 		return
@@ -431,16 +431,16 @@ func (o *Output) DropUnsent() {
 	keep.end = min(keep.end, keep.b.frameEnd(keep.off))
 	keep.b.refs++
 	o.Discard()
-	o.owe(keep)
+	o.appendUnsent(keep)
 }
 
-// unsent calls f, in order, for each record whose frame is entirely unsent. A
+// eachUnsent calls f, in order, for each record whose frame is entirely unsent. A
 // partly written frame counts as sent, because it is always finished (R428).
-func (o *Output) unsent(f func(*Record)) {
-	if o.owed == nil {
+func (o *Output) eachUnsent(f func(*Record)) {
+	if o.unsent == nil {
 		return
 	}
-	for _, s := range o.owed.segs {
+	for _, s := range o.unsent.segs {
 		b := s.b
 		first := 0
 		if len(b.ends) > 0 {

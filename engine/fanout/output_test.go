@@ -42,27 +42,27 @@ func TestSmallFrames(t *testing.T) {
 		want.Write(f)
 		o.SendUrgent(f)
 	}
-	if most := want.Len()/ownBytes + 2; len(o.owed.segs) > most {
-		t.Errorf("%d segments for %d frames, want at most %d", len(o.owed.segs), count, most)
+	if most := want.Len()/ownBytes + 2; len(o.unsent.segs) > most {
+		t.Errorf("%d segments for %d frames, want at most %d", len(o.unsent.segs), count, most)
 	}
 	held := 0
-	for _, g := range o.owed.segs {
+	for _, g := range o.unsent.segs {
 		held += cap(g.b.bytes) + 4*cap(g.b.ends)
 	}
 	if held > 3*want.Len() {
 		t.Errorf("%d bytes are held for %d", held, want.Len())
 	}
-	if o.OwedBytes() != int64(want.Len()) {
-		t.Errorf("%d bytes owed, want %d", o.OwedBytes(), want.Len())
+	if o.UnsentBytes() != int64(want.Len()) {
+		t.Errorf("%d bytes owed, want %d", o.UnsentBytes(), want.Len())
 	}
 	s.room = want.Len()
-	for range len(o.owed.segs)/writesAtOnce + 1 {
+	for range len(o.unsent.segs)/writesAtOnce + 1 {
 		o.Flush() // bounded each time (FANOUT-2)
 	}
 	if !bytes.Equal(s.got.Bytes(), want.Bytes()) {
 		t.Error("the frames did not arrive as they were sent")
 	}
-	if o.owed != nil || o.OwedBytes() != 0 {
+	if o.unsent != nil || o.UnsentBytes() != 0 {
 		t.Error("memory was not given back")
 	}
 }

@@ -9,14 +9,14 @@ import (
 // pace takes a live member whose queue is full out of its group. Once the queue
 // is sent, it reads the log at its own pace, beginning with the entry of rest[0].
 // rest are the records of a batch that it did not queue.
-func (m *Member) pace(rest []Record) {
+func (m *Member) switchToLog(rest []Record) {
 	m.notePlace(rest[0].entry, true)
 	m.leaveGroup(rest)
 	m.cursor = rest[0].entry.Pos()
-	m.state, m.paced = stateCatchUp, true
+	m.state, m.selfPaced = stateCatchUp, true
 	m.set.catching.put(m, struct{}{})
 	if m.stalled() {
-		m.set.skims = append(m.set.skims, m)
+		m.set.toSkip = append(m.set.toSkip, m)
 	}
 }
 
@@ -84,7 +84,7 @@ func (m *Member) queueStalled(deadline time.Time) bool {
 		}
 		e, err := s.log.At(m.cursor)
 		if err != nil {
-			s.cut(m, CutOverrun)
+			s.disconnect(m, DisconnectOverrun)
 			return true
 		}
 		selected := false
@@ -94,7 +94,7 @@ func (m *Member) queueStalled(deadline time.Time) bool {
 			}
 			selected = true
 			if !m.queueEntry(e, i) {
-				s.cut(m, CutHard)
+				s.disconnect(m, DisconnectHardLimit)
 				return true
 			}
 		}
@@ -128,7 +128,7 @@ func (m *Member) queueEntry(e *stream.Entry, i int) bool {
 func (m *Member) shedQueue() {
 	var kept []Record
 	var bytes int64
-	room := m.set.limits.SoftBytes - m.out.OwedBytes()
+	room := m.set.limits.SoftBytes - m.out.UnsentBytes()
 	before := make(map[memberPosKey]position) // a run of shed records
 	m.lag.queue.each(func(r *Record) {
 		k, own := m.ownKey(r), *r

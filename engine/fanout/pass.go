@@ -19,15 +19,15 @@ type pass struct {
 // When writes fill turn after turn, chores go first in one turn of each cycle, and
 // the oldest batches in another, so that nothing starves.
 const (
-	turnCycle  = 4
-	choresTurn = 2
-	oldestTurn = 3
+	turnCycle       = 4
+	lowPriorityTurn = 2
+	oldestTurn      = 3
 )
 
 // The passes that earn a rest, and the longest rest.
 const (
-	minRest = 2 * time.Millisecond
-	maxRest = 20 * time.Millisecond
+	minPause = 2 * time.Millisecond
+	maxPause = 20 * time.Millisecond
 )
 
 // minMatch is the least time for a step of matching, even if mail has used up the turn.
@@ -40,15 +40,15 @@ func (s *Set) Drain(deadline time.Time) (more bool) {
 	s.reportBehind()
 	turn := s.fullTurns % turnCycle
 	s.fullTurns++
-	if turn == choresTurn && !s.runChores(deadline) {
+	if turn == lowPriorityTurn && !s.runLowPriority(deadline) {
 		return true
 	}
 	for s.serveLive(turn == oldestTurn, deadline) {
 		s.fullTurns = 0
-		if !s.runChores(deadline) {
+		if !s.runLowPriority(deadline) {
 			return true
 		}
-		if !s.hasReady() && !s.hasNews() {
+		if !s.hasReady() && !s.hasUnmatched() {
 			return false
 		}
 		if !s.lp.Now().Before(deadline) {
@@ -58,13 +58,13 @@ func (s *Set) Drain(deadline time.Time) (more bool) {
 	return true
 }
 
-// hasNews reports whether the log has entries to match.
-func (s *Set) hasNews() bool { return s.active.Load() && s.log.Next() != s.cursor }
+// hasUnmatched reports whether the log has entries to match.
+func (s *Set) hasUnmatched() bool { return s.active.Load() && s.log.Next() != s.cursor }
 
 // serveLive takes one step of matching and writes what is due. It returns false
 // when the deadline came first.
 func (s *Set) serveLive(oldest bool, deadline time.Time) bool {
-	matches := s.hasNews() && !s.blocked()
+	matches := s.hasUnmatched() && !s.blocked()
 	if !matches && (s.pass.left > 0 || s.dueCount() == 0) {
 		return s.sendDue(oldest, deadline)
 	}
@@ -97,8 +97,8 @@ func (s *Set) serveLive(oldest bool, deadline time.Time) bool {
 func (s *Set) endPass() {
 	now := s.lp.Now()
 	took := now.Sub(s.pass.began)
-	if took >= minRest && s.pass.eager && s.others > 0 && (s.due[rankRoutine].count > 0 || s.hasNews()) {
-		s.lp.Schedule(&s.rest, now.Add(min(took, maxRest)))
+	if took >= minPause && s.pass.eager && s.others > 0 && (s.due[rankRoutine].count > 0 || s.hasUnmatched()) {
+		s.lp.Schedule(&s.pause, now.Add(min(took, maxPause)))
 	}
 	s.durations.observe(took)
 	if s.pass.writes > 0 {
@@ -106,23 +106,23 @@ func (s *Set) endPass() {
 	}
 }
 
-// The chores, most pressing first. Those before choreChecks feed the members of one distance.
+// The chores, most pressing first. Those before jobStallChecks feed the members of one distance.
 const (
-	choreChecks = int(distances) + iota
-	choreSkim
-	chores
+	jobStallChecks = int(distances) + iota
+	jobSkip
+	jobs
 )
 
-// runChores serves the members that need more than their group's batches. It
+// runLowPriority serves the members that need more than their group's batches. It
 // returns false when the deadline came first. While that goes on, every other round
 // begins with one of the later chores, in rotation, so that none starves (FANOUT-9).
-func (s *Set) runChores(deadline time.Time) bool {
+func (s *Set) runLowPriority(deadline time.Time) bool {
 	if !s.resume(deadline) {
 		return false
 	}
-	late := s.lateChores
-	s.lateChores++
-	if late%2 == 1 && !s.runChore(1+late/2%(chores-1), deadline) {
+	late := s.lateRounds
+	s.lateRounds++
+	if late%2 == 1 && !s.runJob(1+late/2%(jobs-1), deadline) {
 		return false
 	}
 	for d := distanceNear; d < distances && s.hasReady(); d++ {
@@ -130,19 +130,19 @@ func (s *Set) runChores(deadline time.Time) bool {
 			return false
 		}
 	}
-	if !s.runChecks(deadline) || !s.skim(deadline) {
+	if !s.runChecks(deadline) || !s.skipUnmatched(deadline) {
 		return false
 	}
-	s.lateChores = 0
+	s.lateRounds = 0
 	return true
 }
 
-func (s *Set) runChore(chore int, deadline time.Time) bool {
-	switch chore {
-	case choreChecks:
+func (s *Set) runJob(job int, deadline time.Time) bool {
+	switch job {
+	case jobStallChecks:
 		return s.runChecks(deadline)
-	case choreSkim:
-		return s.skim(deadline)
+	case jobSkip:
+		return s.skipUnmatched(deadline)
 	}
-	return s.feedReady(distance(chore), deadline)
+	return s.feedReady(distance(job), deadline)
 }

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// sparePendings bounds a loop's free list of pendings, about 300 bytes each.
-	sparePendings = 4096
+	// spareUnsent bounds a loop's free list of pendings, about 300 bytes each.
+	spareUnsent = 4096
 	// spareRecords bounds the total capacity of its free slices of records.
 	spareRecords = 32 << 10
 )
@@ -30,7 +30,7 @@ const (
 // pending is a group's next batch, from its first match to its last write. While
 // it is open it collects records. When its turn comes it is sealed: the records
 // move into a Batch, and later matches open another pending. Owned by the loop.
-type pending struct {
+type unsentBatch struct {
 	group *Group
 	rank  rank
 	full  bool // counted in Set.full
@@ -41,10 +41,10 @@ type pending struct {
 	firstBytes int64      // the log's bytes before that entry
 
 	// It became due when the entry at cause had waited for as long as planned.
-	cause   stream.Pos
-	planned time.Duration
-	floodAt stream.Pos // of the entry of a flood that made it due, or 0
-	surplus int        // how many records it has taken beyond BatchBytes
+	cause    stream.Pos
+	planned  time.Duration
+	noisyAt  stream.Pos // of the entry of a flood that made it due, or 0
+	overflow int        // how many records it has taken beyond BatchBytes
 
 	// While it is open.
 	recs    []Record
@@ -61,22 +61,22 @@ type pending struct {
 }
 
 // link is a pending's place in one list.
-type link struct{ prev, next *pending }
+type link struct{ prev, next *unsentBatch }
 
 // The lists that a pending is in, as indexes of its links.
 const (
 	byAge   = 0
 	byTurn  = 1
-	byFlood = 2
+	byNoisy = 2
 )
 
-// pendingList is a FIFO from which any element is removed in constant time.
-type pendingList struct {
-	head, tail *pending
+// batchList is a FIFO from which any element is removed in constant time.
+type batchList struct {
+	head, tail *unsentBatch
 	count      int
 }
 
-func (l *pendingList) push(p *pending, by int) {
+func (l *batchList) push(p *unsentBatch, by int) {
 	p.links[by] = link{prev: l.tail}
 	if l.tail != nil {
 		l.tail.links[by].next = p
@@ -88,7 +88,7 @@ func (l *pendingList) push(p *pending, by int) {
 }
 
 // insertAfter puts p behind an element of l.
-func (l *pendingList) insertAfter(prev, p *pending, by int) {
+func (l *batchList) insertAfter(prev, p *unsentBatch, by int) {
 	next := prev.links[by].next
 	if next == nil {
 		l.push(p, by)
@@ -101,7 +101,7 @@ func (l *pendingList) insertAfter(prev, p *pending, by int) {
 }
 
 // remove does nothing unless p is in a list of that kind, which must be l.
-func (l *pendingList) remove(p *pending, by int) {
+func (l *batchList) remove(p *unsentBatch, by int) {
 	at := p.links[by]
 	switch {
 	case at.prev != nil:
@@ -121,31 +121,31 @@ func (l *pendingList) remove(p *pending, by int) {
 }
 
 // open begins the next batch of g with the entry at first.
-func (s *Set) open(g *Group, first stream.Pos, firstBytes int64) *pending {
-	p := s.newPending()
+func (s *Set) open(g *Group, first stream.Pos, firstBytes int64) *unsentBatch {
+	p := s.newUnsent()
 	p.group = g
 	p.first = first
 	p.firstBytes = firstBytes
 	p.recs = p.few[:0]
 	g.open = p
 	s.unsent.push(p, byAge)
-	if s.young == nil {
-		s.young = p
+	if s.firstRecent == nil {
+		s.firstRecent = p
 	}
 	return p
 }
 
-func (s *Set) newPending() *pending {
+func (s *Set) newUnsent() *unsentBatch {
 	p := popSpare(&s.pendings)
 	if p == nil {
-		p = new(pending)
+		p = new(unsentBatch)
 		p.timer.Fire = func() { s.raise(p, p.group.leastRank()) }
 	}
 	return p
 }
 
 // push appends r to an open pending.
-func (s *Set) push(p *pending, r Record) {
+func (s *Set) push(p *unsentBatch, r Record) {
 	if len(p.recs) == len(p.few) {
 		more := popSpare(&s.records)
 		s.recordRoom -= cap(more)
@@ -156,7 +156,7 @@ func (s *Set) push(p *pending, r Record) {
 }
 
 // closeOpen takes the records of an open pending away, and stops its timer.
-func (s *Set) closeOpen(p *pending) {
+func (s *Set) closeOpen(p *unsentBatch) {
 	if len(p.recs) > len(p.few) && s.recordRoom+cap(p.recs) <= spareRecords {
 		clear(p.recs)
 		s.records, s.recordRoom = append(s.records, p.recs[:0]), s.recordRoom+cap(p.recs)
@@ -171,19 +171,19 @@ func (s *Set) closeOpen(p *pending) {
 }
 
 // retire removes a pending that is no longer open from all lists, and recycles it.
-func (s *Set) retire(p *pending) {
-	if s.young == p {
-		s.young = p.links[byAge].next
+func (s *Set) retire(p *unsentBatch) {
+	if s.firstRecent == p {
+		s.firstRecent = p.links[byAge].next
 	}
 	s.unsent.remove(p, byAge)
 	s.due[p.rank].remove(p, byTurn)
-	s.endSurplus(p)
+	s.endOverflow(p)
 	s.noteWritten()
-	if p.floodAt != 0 {
-		s.endFlood(p)
+	if p.noisyAt != 0 {
+		s.endNoisy(p)
 	}
-	*p = pending{timer: loop.Timer{Fire: p.timer.Fire}}
-	if len(s.pendings) < sparePendings {
+	*p = unsentBatch{timer: loop.Timer{Fire: p.timer.Fire}}
+	if len(s.pendings) < spareUnsent {
 		s.pendings = append(s.pendings, p)
 	}
 }

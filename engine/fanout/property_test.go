@@ -70,7 +70,7 @@ type shape struct {
 	minMembers int
 
 	publishersWait bool // so batches may exceed BatchBytes
-	floods         bool // the entries of some sessions are a flood
+	noisy          bool // the entries of some sessions are a flood
 }
 
 // codingMixes are the codings of a run. The zero value is none.
@@ -111,7 +111,7 @@ func newShape(rng *rand.Rand) shape {
 		minMembers: pick(1, 1, 2),
 
 		publishersWait: rng.IntN(2) == 0,
-		floods:         rng.IntN(3) == 0,
+		noisy:          rng.IntN(3) == 0,
 	}
 }
 
@@ -153,7 +153,7 @@ func play(sh shape, ops []op) (err error) {
 	}
 	for _, set := range r.engine.Sets {
 		set.PublishersWait = sh.publishersWait
-		set.IsFlood = func(e *stream.Entry) bool { return sh.floods && strings.ContainsAny(e.Session, "024") }
+		set.IsFlood = func(e *stream.Entry) bool { return sh.noisy && strings.ContainsAny(e.Session, "024") }
 	}
 	for i := range sh.first {
 		r.connect(op{a: i, b: 7 * i})
@@ -166,7 +166,7 @@ func play(sh shape, ops []op) (err error) {
 	}
 	for _, set := range r.engine.Sets {
 		_, behind := set.BehindFrom()
-		_, unwritten := set.FloodFrom()
+		_, unwritten := set.NoisyFrom()
 		if behind || unwritten {
 			return errors.New("all is written, and publishers still wait")
 		}
@@ -224,7 +224,7 @@ func (r *run) connect(o op) {
 		c.coding.MinMembers = r.minMembers
 		c.Member.SetCoding(c.coding)
 	}
-	c.OnCut = func(fanout.Cut) { c.oldest = r.engine.Log.Oldest() }
+	c.OnCut = func(fanout.DisconnectReason) { c.oldest = r.engine.Log.Oldest() }
 	r.conns = append(r.conns, c)
 }
 

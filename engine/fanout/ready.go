@@ -20,8 +20,8 @@ const (
 // nearEntries is what a member passes in two steps, even without postings.
 const nearEntries = 2 * feedEntries
 
-// spareLines bounds the free list of a readyQueue.
-const spareLines = 4
+// spareAccountQueues bounds the free list of a readyQueue.
+const spareAccountQueues = 4
 
 func (m *Member) distance() distance {
 	switch {
@@ -38,13 +38,13 @@ func (m *Member) distance() distance {
 // readyQueue holds the members of one distance that are in CatchUp or load a snapshot,
 // and are able to write. Their accounts take turns. The zero value is empty.
 type readyQueue struct {
-	lines map[*share.Account]*line
-	turns fifo[*line]
-	spare []*line
+	accounts map[*share.Account]*accountQueue
+	turns    fifo[*accountQueue]
+	spare    []*accountQueue
 }
 
 // line is the members of one account in a readyQueue. Those without an account share one.
-type line struct {
+type accountQueue struct {
 	account *share.Account
 	members fifo[*Member]
 }
@@ -54,43 +54,43 @@ func (q *readyQueue) push(m *Member) {
 	if owner, ok := m.owner.(PayingOwner); ok {
 		account = owner.Account()
 	}
-	l := q.lines[account]
+	l := q.accounts[account]
 	if l == nil {
-		l = q.addLine(account)
+		l = q.addAccount(account)
 	}
 	l.members.push(m)
 }
 
-func (q *readyQueue) addLine(account *share.Account) *line {
+func (q *readyQueue) addAccount(account *share.Account) *accountQueue {
 	l := popSpare(&q.spare)
 	if l == nil {
-		l = new(line)
+		l = new(accountQueue)
 	}
-	if q.lines == nil {
-		q.lines = map[*share.Account]*line{}
+	if q.accounts == nil {
+		q.accounts = map[*share.Account]*accountQueue{}
 	}
 	l.account = account
-	q.lines[account] = l
+	q.accounts[account] = l
 	q.turns.push(l)
 	return l
 }
 
 // endTurn sends a line that was taken from turns to the back, or drops it if it is empty.
-func (q *readyQueue) endTurn(l *line) {
+func (q *readyQueue) endTurn(l *accountQueue) {
 	if l.members.len() > 0 {
 		q.turns.push(l)
 		return
 	}
-	delete(q.lines, l.account)
+	delete(q.accounts, l.account)
 	l.account = nil
-	if len(q.spare) < spareLines {
+	if len(q.spare) < spareAccountQueues {
 		q.spare = append(q.spare, l)
 	}
 }
 
 // hasReady reports whether a member waits to be fed.
 func (s *Set) hasReady() bool {
-	return len(s.ready[distanceNear].lines)+len(s.ready[distanceUnknown].lines)+len(s.ready[distanceFar].lines) > 0
+	return len(s.ready[distanceNear].accounts)+len(s.ready[distanceUnknown].accounts)+len(s.ready[distanceFar].accounts) > 0
 }
 
 // feedReady feeds the members of one distance, each once. An account's turn lasts until
@@ -100,7 +100,7 @@ func (s *Set) feedReady(d distance, deadline time.Time) bool {
 	q := &s.ready[d]
 	for range q.turns.len() {
 		l := q.turns.pop()
-		inTime := s.feedLine(l, d, deadline)
+		inTime := s.feedAccount(l, d, deadline)
 		q.endTurn(l)
 		if !inTime || (q.turns.len() > 0 && !s.lp.Now().Before(deadline)) {
 			return false
@@ -109,7 +109,7 @@ func (s *Set) feedReady(d distance, deadline time.Time) bool {
 	return true
 }
 
-func (s *Set) feedLine(l *line, d distance, deadline time.Time) bool {
+func (s *Set) feedAccount(l *accountQueue, d distance, deadline time.Time) bool {
 	for i := range l.members.len() {
 		m := l.members.pop()
 		m.queued = false
@@ -128,7 +128,7 @@ func (s *Set) feedContained(m *Member, d distance, deadline time.Time) {
 	defer func() {
 		if r := recover(); r != nil {
 			s.lp.CountPanic(r)
-			s.cut(m, CutPanic)
+			s.disconnect(m, DisconnectPanic)
 		}
 	}()
 	m.feed(d, deadline)

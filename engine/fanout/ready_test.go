@@ -86,7 +86,7 @@ func TestAccountsShareTheTimeForCatchingUp(t *testing.T) {
 }
 
 // R3101, FANOUT-9.
-func TestNewcomersStarveNeitherFarReadersNorSkimming(t *testing.T) {
+func TestNewcomersStarveNeitherFarReadersNorSkipping(t *testing.T) {
 	a := &archived{t: t, Engine: simloop.New(simloop.Config{LogEntries: 256})}
 	var far endless
 	a.crowd(16, nil, &far)

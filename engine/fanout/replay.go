@@ -167,12 +167,12 @@ func (m *Member) feedStep() (more bool) {
 		m.readLog(max(edge, m.since))
 	case m.cursor > edge:
 		// The member has read entries that the set has yet to match. Wait for the set.
-		m.park()
+		m.waitForMatcher()
 		return false
 	case m.mirror >= mirrorAhead:
 		m.restoreMirror()
 	default:
-		m.state, m.paced = stateLive, false
+		m.state, m.selfPaced = stateLive, false
 		m.set.catching.remove(m)
 		m.set.join(m)
 		m.meter()
@@ -200,14 +200,14 @@ func (m *Member) readLog(limit stream.Pos) {
 	b := m.fill()
 	p := m.cursor
 	var last *stream.Entry
-	k := m.set.seek(!m.paced, m.subs...)
+	k := m.set.seek(!m.selfPaced, m.subs...)
 	for p < limit && !k.spent() && len(b.bytes) < m.windowBytes() {
 		e, err := m.set.log.At(p)
 		if err != nil && p == m.cursor {
 			if m.mirror >= mirrorFollows {
 				m.renewMirror() // the next step finds out whether events were lost too
 			} else if !m.fallBack() {
-				m.set.cut(m, CutOverrun)
+				m.set.disconnect(m, DisconnectOverrun)
 			}
 			m.filling = nil
 			return
@@ -218,7 +218,7 @@ func (m *Member) readLog(limit stream.Pos) {
 		last = e
 		frames := len(b.recs)
 		for _, s := range m.subs {
-			if s.owes(e) && !e.Withdrawn() {
+			if s.mustDeliver(e) && !e.Withdrawn() {
 				m.appendEntry(b, e, s, true)
 			}
 		}

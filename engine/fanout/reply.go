@@ -30,7 +30,7 @@ func (m *Member) acknowledge(frame []byte, h stream.Pos) {
 	switch {
 	case len(frame) == 0:
 	case m.isOverLimit():
-		m.set.cut(m, CutHard)
+		m.set.disconnect(m, DisconnectHardLimit)
 	case m.replies.count() == 0 && (m.replays || (m.cursor >= h && m.records() == 0)):
 		m.out.sendOrdered(frame)
 	default:
@@ -69,14 +69,14 @@ func (m *Member) Reply(frame []byte) {
 	h := m.set.log.Next()
 	switch {
 	case m.isOverLimit():
-		m.set.cut(m, CutHard)
+		m.set.disconnect(m, DisconnectHardLimit)
 	case m.replies.count() > 0: // replies keep their own order
 		m.await(h, frame)
 	case m.state == stateIdle || m.state == stateEnded:
 		m.out.sendOrdered(frame)
-	case m.replays || m.paced || m.behind():
+	case m.replays || m.selfPaced || m.behind():
 		m.out.sendReply(frame)
-	case m.state == stateLive && m.set.owedFrom(m, h) >= h,
+	case m.state == stateLive && m.set.undeliveredFrom(m, h) >= h,
 		m.state == stateCatchUp && m.cursor >= h:
 		m.out.sendOrdered(frame)
 	default:
@@ -97,7 +97,7 @@ func (m *Member) answer() {
 		case m.finishing() && served >= m.finishAt:
 			m.finished()
 		case next > m.set.cursor:
-			m.park()
+			m.waitForMatcher()
 			return
 		case m.held():
 			m.sendHeld()
@@ -124,7 +124,7 @@ func (m *Member) barrier() stream.Pos {
 // It returns false when the peer owes too much, which ends it.
 func (m *Member) Urgent(frame []byte) bool {
 	if m.isOverLimit() {
-		m.set.cut(m, CutHard)
+		m.set.disconnect(m, DisconnectHardLimit)
 		return false
 	}
 	if m.out.dead {

@@ -71,8 +71,8 @@ func (a *archive) Next() fanout.Step {
 	return fanout.Step{Entry: a.of.all[a.next-2]}
 }
 
-func (a *archive) Reopen(e *stream.Entry, owed bool) {
-	if e != nil && owed {
+func (a *archive) Reopen(e *stream.Entry, undelivered bool) {
+	if e != nil && undelivered {
 		a.next = e.Pos()
 	} else if e != nil {
 		a.next = e.Pos() + 1
@@ -156,7 +156,7 @@ func TestCrowdDoesNotTestEveryEntry(t *testing.T) {
 	})
 }
 
-func TestSkimmingSkipsAndOneSlowReaderBuildsNothing(t *testing.T) {
+func TestOneSlowConsumerSkipsEntriesAndBuildsNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for long on one goroutine")
 	}

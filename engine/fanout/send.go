@@ -27,7 +27,7 @@ func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
 
 // nextDue returns the first batch of the highest rank, or the oldest among the first
 // of each rank. It returns nil if none is due.
-func (s *Set) nextDue(oldest bool) (next *pending) {
+func (s *Set) nextDue(oldest bool) (next *unsentBatch) {
 	for r := rankAwaited; r >= s.lowestDue(); r-- {
 		if p := s.due[r].head; p != nil && (next == nil || (oldest && p.first < next.first)) {
 			next = p
@@ -45,7 +45,7 @@ func (s *Set) dueCount() (n int) {
 
 // lowestDue leaves out routine batches during a rest, unless matching waits for them.
 func (s *Set) lowestDue() rank {
-	if s.rest.Scheduled() && !s.blocked() {
+	if s.pause.Scheduled() && !s.blocked() {
 		return rankUrgent
 	}
 	return rankState
@@ -53,7 +53,7 @@ func (s *Set) lowestDue() rank {
 
 // send writes p to the members from p.next on, and reports whether all were served.
 // A panic ends the group: one broken frame must not stop the loop.
-func (s *Set) send(p *pending, deadline time.Time) (served bool) {
+func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 	g := p.group
 	defer s.endOnPanic(g)
 	served = true
@@ -80,8 +80,8 @@ func (s *Set) send(p *pending, deadline time.Time) (served bool) {
 			m.proceed()
 		}
 		s.pass.writes++
-		looks := s.pass.writes%s.limits.LookWrites == 0 || p.floodAt != 0 // a flood's writes are long
-		if looks && !s.lp.Now().Before(deadline) {
+		checksClock := s.pass.writes%s.limits.LookWrites == 0 || p.noisyAt != 0 // a flood's writes are long
+		if checksClock && !s.lp.Now().Before(deadline) {
 			return false
 		}
 	}
@@ -89,9 +89,9 @@ func (s *Set) send(p *pending, deadline time.Time) (served bool) {
 }
 
 // seal moves the records of p into a batch, and builds its bytes.
-func (s *Set) seal(p *pending) {
+func (s *Set) seal(p *unsentBatch) {
 	g, b := p.group, s.newBatch()
-	rest := s.cutPiece(p)
+	remainder := s.splitPiece(p)
 	b.recs, b.refs = append(b.recs, p.recs...), 1
 	if g.delays {
 		b.recs = slices.DeleteFunc(b.recs, withdrawn)
@@ -101,8 +101,8 @@ func (s *Set) seal(p *pending) {
 	if r, ok := g.trailerOf(b.recs); ok {
 		b.recs, b.trailers = append(b.recs, r), 1
 	}
-	if len(rest) > 0 {
-		s.openRest(p, rest)
+	if len(remainder) > 0 {
+		s.openRemainder(p, remainder)
 	}
 	b.size = sizeOf(b.recs)
 	s.chooseCompression(g)
@@ -110,7 +110,7 @@ func (s *Set) seal(p *pending) {
 }
 
 // finish ends a pending that was sent, and queues the group's next one if it is due.
-func (s *Set) finish(p *pending) {
+func (s *Set) finish(p *unsentBatch) {
 	g, b := p.group, p.batch
 	s.pass.late = max(s.pass.late, s.log.Age(p.cause)-p.planned)
 	s.pass.eager = s.pass.eager || !g.delays

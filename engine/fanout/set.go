@@ -85,29 +85,29 @@ type Set struct {
 	cursor     stream.Pos
 	step       step
 	pass       pass
-	rest       loop.Timer // while it is set, routine batches wait
-	doze       doze
-	floods     floods
-	surplus    surplus
+	pause      loop.Timer // while it is set, routine batches wait
+	sleep      sleep
+	noisy      noisy
+	overflow   overflow
 	behind     behind
 	fullTurns  int // in a row, that ended with batches due
-	lateChores int // rounds of chores in a row that the deadline has ended
+	lateRounds int // rounds of chores in a row that the deadline has ended
 
-	unsent pendingList        // all, oldest first
-	young  *pending           // the first of them that hurryOld has not seen
-	due    [ranks]pendingList // by rank; none is held
-	full   int                // open ones of BatchBytes
+	unsent      batchList        // all, oldest first
+	firstRecent *unsentBatch     // the first of them that makeOldDue has not seen
+	due         [ranks]batchList // by rank; none is held
+	full        int              // open ones of BatchBytes
 
 	ready    [distances]readyQueue
 	waiting  []*Member     // ahead of the cursor, or with a reply ahead of it
-	unparked fifo[*Member] // were waiting when the cursor moved
+	released fifo[*Member] // were waiting when the cursor moved
 
 	routedFrom stream.Pos // routes from here on cover the whole index
 
 	catching     memberList[struct{}] // members in CatchUp
-	skims        []*Member            // to be skimmed before the rest of the round of catching
-	skimmedAt    stream.Pos
-	skimmedBytes int64
+	toSkip       []*Member            // to be skimmed before the rest of the round of catching
+	skippedAt    stream.Pos
+	skippedBytes int64
 
 	seeker     seeker
 	sweepTimer loop.Timer
@@ -115,15 +115,15 @@ type Set struct {
 	watched    memberList[progress] // members that lag or are paced
 	checkTimer loop.Timer
 
-	bills map[*Member]*bill // of those that keep more than is ordinary
-	lists map[listKey]*billedList
+	charges map[*Member]*charge // of those that keep more than is ordinary
+	lists   map[listKey]*listCharge
 
 	mirrors map[*Member]*Mirror
 	pages   pages
 
-	pendings   []*pending // free list
-	records    [][]Record // free list
-	recordRoom int        // the capacity of all records
+	pendings   []*unsentBatch // free list
+	records    [][]Record     // free list
+	recordRoom int            // the capacity of all records
 
 	spare   []*Batch
 	entries []*stream.Entry // scratch of replays
@@ -146,7 +146,7 @@ type Set struct {
 	// OnProgress, when set, is called when the cursor has moved. Set before use.
 	OnProgress func()
 	// IsFlood, when set, reports whether an entry's publisher floods the log, and waits for
-	// FloodFrom. It is called for each entry that has a match. Set before use.
+	// NoisyFrom. It is called for each entry that has a match. Set before use.
 	IsFlood func(*stream.Entry) bool
 	// PublishersWait says that all publishers wait for BehindFrom, so that matching need not
 	// wait for a full batch. Set before use.
@@ -176,11 +176,11 @@ func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Lim
 	s := &Set{log: log, buffers: buffers, limits: limits.withDefaults(), lp: lp, groups: map[string]*Group{}}
 	s.reached.Store(^uint64(0))
 	s.mirrors, s.pages.expiry.Fire = map[*Member]*Mirror{}, s.pages.clear
-	s.checkTimer.Fire, s.rest.Fire = s.planChecks, func() {}
+	s.checkTimer.Fire, s.pause.Fire = s.planChecks, func() {}
 	s.seeker.set = s
 	s.sweepTimer.Fire = s.sweep
-	s.doze.delays = map[uint16]int{}
-	s.doze.timer.Fire = func() { s.doze.on.Store(false) } // the turn goes on to read the log
+	s.sleep.delays = map[uint16]int{}
+	s.sleep.timer.Fire = func() { s.sleep.on.Store(false) } // the turn goes on to read the log
 	lp.AddDrainer(s)
 	return s
 }
@@ -233,22 +233,22 @@ func (s *Set) setCursor(p stream.Pos) {
 }
 
 // unpark lets the members that waited for the cursor go on.
-func (s *Set) unpark() {
-	if len(s.unparked.in) == 0 { // without a copy, however many wait
-		s.unparked.in, s.waiting = s.waiting, s.unparked.in
+func (s *Set) releaseWaiting() {
+	if len(s.released.in) == 0 { // without a copy, however many wait
+		s.released.in, s.waiting = s.waiting, s.released.in
 	}
-	s.unparked.in = append(s.unparked.in, s.waiting...)
+	s.released.in = append(s.released.in, s.waiting...)
 	clear(s.waiting)
 	s.waiting = s.waiting[:0]
 }
 
 // resume continues unparked members. It returns false when the deadline came first.
 func (s *Set) resume(deadline time.Time) bool {
-	for n := 1; s.unparked.len() > 0; n++ {
-		m := s.unparked.pop()
-		m.parked = false
+	for n := 1; s.released.len() > 0; n++ {
+		m := s.released.pop()
+		m.waiting = false
 		m.proceed()
-		if n%s.limits.LookWrites == 0 && s.unparked.len() > 0 && !s.lp.Now().Before(deadline) {
+		if n%s.limits.LookWrites == 0 && s.released.len() > 0 && !s.lp.Now().Before(deadline) {
 			return false
 		}
 	}

@@ -75,7 +75,7 @@ func (m *Member) check() {
 	if m.behind() {
 		m.Writable()
 	}
-	if !m.watched || (!m.behind() && !m.paced) {
+	if !m.watched || (!m.behind() && !m.selfPaced) {
 		m.unwatch()
 		return
 	}
@@ -88,8 +88,8 @@ func (m *Member) check() {
 	p.unacked = unacked
 	s.watched.put(m, p)
 	// Skimming applies the limits. Later rounds follow as the log advances.
-	if m.paced && p.idle == stallChecks {
-		s.skims = append(s.skims, m)
+	if m.selfPaced && p.idle == stallChecks {
+		s.toSkip = append(s.toSkip, m)
 	}
 }
 

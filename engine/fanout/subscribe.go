@@ -61,11 +61,11 @@ func (m *Member) beginChange(h stream.Pos) {
 	case stateIdle:
 		m.cursor = h
 	case stateLive:
-		from := m.set.owedFrom(m, h)
+		from := m.set.undeliveredFrom(m, h)
 		m.leaveGroup(nil)
 		m.cursor = from
 	}
-	m.state, m.paced = stateCatchUp, false
+	m.state, m.selfPaced = stateCatchUp, false
 	m.set.catching.put(m, struct{}{})
 }
 

@@ -22,31 +22,31 @@ func twoAudiences(t *testing.T) (*simloop.Driver, *fanout.Set) {
 
 // Covers R2712.
 func TestALargeRequestDoesNotStopTheMatching(t *testing.T) {
-	for _, flood := range []bool{true, false} {
+	for _, noisy := range []bool{true, false} {
 		d, set := twoAudiences(t)
-		set.IsFlood = func(e *stream.Entry) bool { return flood && e.Session == "many" }
-		set.PublishersWait = !flood
+		set.IsFlood = func(e *stream.Entry) bool { return noisy && e.Session == "many" }
+		set.PublishersWait = !noisy
 		script(t, d, "append many 0:1 n=20 size=500\nappend other 0:1 sev=error\nturn budget=8 n=5")
 		script(t, d, "expect c21 [other 0:1]")
-		_, floodWaits := set.FloodFrom()
+		_, noisyWaits := set.NoisyFrom()
 		_, allWait := set.BehindFrom()
-		if floodWaits != flood || allWait == flood {
-			t.Errorf("flood %t: the flood waits: %t, all publishers wait: %t", flood, floodWaits, allWait)
+		if noisyWaits != noisy || allWait == noisy {
+			t.Errorf("flood %t: the flood waits: %t, all publishers wait: %t", noisy, noisyWaits, allWait)
 		}
 		script(t, d, "drain\nexpect c1..c20 [many 0:1]..[many 0:20]")
 		if writes := set.Stats().Writes; writes != 20*10+1 {
-			t.Errorf("flood %t: %d writes, want 10 pieces for each consumer", flood, writes)
+			t.Errorf("flood %t: %d writes, want 10 pieces for each consumer", noisy, writes)
 		}
-		_, floodWaits = set.FloodFrom()
+		_, noisyWaits = set.NoisyFrom()
 		_, allWait = set.BehindFrom()
-		if floodWaits || allWait {
-			t.Errorf("flood %t: publishers wait after the last write", flood)
+		if noisyWaits || allWait {
+			t.Errorf("flood %t: publishers wait after the last write", noisy)
 		}
 	}
 }
 
 // Covers R2712.
-func TestMatchingWaitsOnceTheSurplusIsUsedUp(t *testing.T) {
+func TestMatchingWaitsOnceTheOverflowIsUsedUp(t *testing.T) {
 	const groups, events = 40, 2000 // more than 65,536 records
 	d := simloop.NewDriver()
 	script(t, d, "limits look=1 batch=100\nlog entries=65536 bytes=60000000")

@@ -237,7 +237,7 @@ func (v *verifier) replayed(s *modelSub, e *stream.Entry) error {
 }
 
 // skip passes over entries of o up to place to, which must be excused.
-func (v *verifier) skip(s *modelSub, o *owed, to int) error {
+func (v *verifier) skip(s *modelSub, o *expectedReplay, to int) error {
 	if o.exhausted && !o.marked {
 		return fmt.Errorf("R322: no marker for %s of %v", o.session, s)
 	}
@@ -255,7 +255,7 @@ func (v *verifier) skip(s *modelSub, o *owed, to int) error {
 
 // turnTo makes session the one under way and returns it: those before it are
 // over.
-func (v *verifier) turnTo(s *modelSub, session string) (*owed, error) {
+func (v *verifier) turnTo(s *modelSub, session string) (*expectedReplay, error) {
 	if s.all != nil {
 		o := s.all[session]
 		if o == nil || o.finished {
@@ -339,7 +339,7 @@ func (v *verifier) gap(f simloop.Frame) error {
 func (v *verifier) end() error {
 	c := v.c
 	if c.Reason != 0 {
-		return v.endOfCut()
+		return v.endOfDisconnect()
 	}
 	var atStop []delivery
 	stoppedAt := len(c.textBefore(c.stoppedAt))
@@ -393,20 +393,20 @@ func (v *verifier) endOfLive() error {
 	return nil
 }
 
-// endOfCut checks that a cut had its reason, and that what the peer is told is
+// endOfDisconnect checks that a cut had its reason, and that what the peer is told is
 // what it has received.
-func (v *verifier) endOfCut() error {
+func (v *verifier) endOfDisconnect() error {
 	c := v.c
 	switch {
 	case !v.closing:
 		return errors.New("R428: it was cut without a last frame")
-	case c.Reason == fanout.CutHard && c.QueuedBytes <= v.m.hard:
+	case c.Reason == fanout.DisconnectHardLimit && c.QueuedBytes <= v.m.hard:
 		return fmt.Errorf("R422: cut with %d bytes owed", c.QueuedBytes)
-	case c.Reason == fanout.CutHard && !c.mayStall && c.otherBytes() <= v.m.soft:
+	case c.Reason == fanout.DisconnectHardLimit && !c.mayStall && c.otherBytes() <= v.m.soft:
 		return errors.New("R422: cut without a stall")
-	case c.Reason == fanout.CutOverrun && c.oldest <= 1:
+	case c.Reason == fanout.DisconnectOverrun && c.oldest <= 1:
 		return errors.New("R423: cut while the log held everything")
-	case c.Reason == fanout.CutPanic && !v.fragile():
+	case c.Reason == fanout.DisconnectPanic && !v.fragile():
 		return errors.New("cut for a panic of others")
 	}
 	return compareTexts("R430: delivered when cut", positionTexts(c.Delivered), c.told(v.events))

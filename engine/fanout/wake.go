@@ -27,22 +27,22 @@ func NewWaker(sets []*Set) *Waker {
 
 // Ring wakes the loops for everything appended so far, by whatever means. Any
 // goroutine, after one or more appends.
-func (w *Waker) Ring() {
+func (w *Waker) Wake() {
 	for _, r := range w.routers {
 		r.routeTo(r.log.Next())
-		r.ring(&r.urgent, true)
-		r.ring(&r.due, false)
+		r.wake(&r.urgent, true)
+		r.wake(&r.due, false)
 	}
 }
 
 // ring takes a mask of sets, and rings them.
-func (r *router) ring(mask *atomic.Uint64, urgent bool) {
+func (r *router) wake(mask *atomic.Uint64, urgent bool) {
 	if mask.Load() == 0 {
 		return
 	}
 	for due := mask.Swap(0); due != 0; due &= due - 1 {
 		s := r.sets[bits.TrailingZeros64(due)]
-		if s.Active() && (urgent || !s.skipsRing()) {
+		if s.Active() && (urgent || !s.skipsWake()) {
 			s.lp.Ring()
 		}
 	}
@@ -163,7 +163,7 @@ func (r *router) routeLocked(p, end stream.Pos) {
 	}
 	b.sets.Or(sets)
 	// Sleeping loops must move on too: ingest waits for them, and they skim.
-	if entries, bytes := r.log.Capacity(); r.entries >= entries/skimShare || r.bytes >= bytes/skimShare {
+	if entries, bytes := r.log.Capacity(); r.entries >= entries/skipShare || r.bytes >= bytes/skipShare {
 		urgent = r.all
 		r.entries, r.bytes = 0, 0
 	}
@@ -261,9 +261,9 @@ func (s *Set) skip(p, end stream.Pos) (_ stream.Pos, bytes int64) {
 	return p, bytes
 }
 
-// owedFrom returns the first position before h that a live member may still be
+// undeliveredFrom returns the first position before h that a live member may still be
 // owed, or else h. A sleeping loop's cursor can be far behind that.
-func (s *Set) owedFrom(m *Member, h stream.Pos) stream.Pos {
+func (s *Set) undeliveredFrom(m *Member, h stream.Pos) stream.Pos {
 	p, _ := s.skip(s.servedUpTo(m), h)
 	return p
 }

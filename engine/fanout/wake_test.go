@@ -60,7 +60,7 @@ func (r *wakeRig) publish(session string, attrs ...string) (woken []int) {
 		e.Event = hashCounter{ev, &r.hashed}
 	}
 	r.Log.Append(e)
-	r.Waker.Ring()
+	r.Waker.Wake()
 	for i, l := range r.Loops {
 		if l.Busy() {
 			woken = append(woken, i)
@@ -70,7 +70,7 @@ func (r *wakeRig) publish(session string, attrs ...string) (woken []int) {
 	return woken
 }
 
-func TestWakerRingsOnlyLoopsWithAMatch(t *testing.T) {
+func TestWakerWakesOnlyLoopsWithAMatch(t *testing.T) {
 	r := newWakeRig(t, simloop.Config{Loops: 70})
 	expect := func(session string, want ...int) {
 		t.Helper()
@@ -152,7 +152,7 @@ func TestEventRoutedWhileAGroupFormsIsDelivered(t *testing.T) {
 	sub := subscription(t, "own", "session:new")
 	sub.Selector = hookSelector{sub.Selector, func() {
 		r.Log.Append((&simloop.Event{Session: "new", Name: "e"}).Entry())
-		r.Waker.Ring()
+		r.Waker.Wake()
 	}}
 	r.conns[0].Member.Subscribe(sub, fanout.Plan{}, nil)
 	if settle(t, r.Engine); r.conns[0].seen.Load() != 1 {
@@ -183,7 +183,7 @@ func TestWakerLosesNothingWhileSubscriptionsChange(t *testing.T) {
 		for i := range int64(events) {
 			ev := &simloop.Event{Session: name, Seq: stream.Sequence{Seq: i}, Name: fmt.Sprint("e", i), Attrs: []string{attr}}
 			buffers.Put(ev.Entry(), ev.Key())
-			waker.Ring()
+			waker.Wake()
 			runtime.Gosched()
 		}
 		select {
