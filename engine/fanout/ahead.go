@@ -40,7 +40,7 @@ func (m *Member) goAhead(next stream.Pos) {
 			}
 		})
 	}
-	mi := m.set.mirrors[m]
+	mi := m.set.snapshots.mirrors[m]
 	mi.Next = max(next, mi.sub.from)
 	mi.sub.from = never
 	m.mirror = mirrorAhead
@@ -59,8 +59,8 @@ func (m *Member) passCatchUp() {
 // giveMirrorTurn lets a mirror that reads by itself take one step, although events wait.
 func (m *Member) giveMirrorTurn() {
 	if m.mirror == mirrorAhead || m.hasToLoad() {
-		defer m.set.seeker.reset()
-		m.stepMirror(m.set.mirrors[m])
+		defer m.set.catchUp.seeker.reset()
+		m.stepMirror(m.set.snapshots.mirrors[m])
 	}
 }
 
@@ -71,9 +71,8 @@ func (m *Member) restoreMirror() {
 		m.renewMirror()
 		return
 	}
-	mi := m.set.mirrors[m]
+	mi := m.set.snapshots.mirrors[m]
 	m.StopMirror(nil)
-	m.set.mirrors[m] = mi
-	m.mirror = mirrorLoads
+	m.set.snapshots.setMirror(m, mi, mirrorLoads)
 	m.proceed()
 }

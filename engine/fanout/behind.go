@@ -30,46 +30,51 @@ type behind struct {
 // until it has caught up, and OnProgress is called then. ok is false if it is not behind.
 // Any goroutine.
 func (s *Set) BehindFrom() (p stream.Pos, ok bool) {
-	p = stream.Pos(s.behind.from.Load())
+	p = stream.Pos(s.scheduler.behind.from.Load())
 	return p, p != 0
 }
 
-// noteUnwritten is called when a turn's time is up before its writes are done.
-func (s *Set) noteUnwritten() {
-	b := &s.behind
-	if s.due[rankAwaited].head != nil {
-		now := s.lp.Now()
-		if b.since.IsZero() {
-			b.since = now
-		}
-		b.late = now.Sub(b.since) >= lateAfter
+// noteUnwritten is called when a turn's time is up while batches are still due. It starts or
+// continues the measurement of how long awaited batches have been waiting.
+func (sc *scheduler) noteUnwritten() {
+	if sc.due[rankAwaited].head == nil {
+		return
 	}
-	s.reportBehind()
+	b, now := &sc.behind, sc.lp.Now()
+	if b.since.IsZero() {
+		b.since = now
+	}
+	b.late = now.Sub(b.since) >= lateAfter
 }
 
 // noteWritten is called when a batch is written or dropped.
-func (s *Set) noteWritten() {
-	b := &s.behind
-	if s.due[rankAwaited].head == nil {
+func (sc *scheduler) noteWritten(cursor stream.Pos) (caughtUp bool) {
+	b := &sc.behind
+	if sc.due[rankAwaited].head == nil {
 		b.since, b.late = time.Time{}, false
 	}
-	if b.from.Load() != 0 {
-		s.reportBehind()
-	}
+	return b.from.Load() != 0 && sc.updateBehind(cursor)
 }
 
-// reportBehind brings BehindFrom up to date.
-func (s *Set) reportBehind() {
-	b := &s.behind
-	is := b.late || s.overflow.batches > 0 || s.lp.ReadsLate()
+// updateBehind brings the result of Set.BehindFrom up to date. cursor is the matcher's. It
+// reports whether the loop has just caught up, so that publishers may continue.
+func (sc *scheduler) updateBehind(cursor stream.Pos) (caughtUp bool) {
+	b := &sc.behind
+	is := b.late || sc.overflow.batches > 0 || sc.lp.ReadsLate()
 	was := b.from.Load() != 0
 	switch {
 	case is && !was:
-		b.from.Store(uint64(s.cursor))
+		b.from.Store(uint64(cursor))
 	case was && !is:
 		b.from.Store(0)
-		if s.OnProgress != nil {
-			s.OnProgress()
-		}
+		return true
+	}
+	return false
+}
+
+// reportBehind updates BehindFrom, and notifies the publishers if they may continue.
+func (s *Set) reportBehind() {
+	if s.scheduler.updateBehind(s.matcher.cursor) {
+		s.notifyProgress()
 	}
 }

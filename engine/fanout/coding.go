@@ -1,7 +1,5 @@
 package fanout
 
-import "slices"
-
 // Encoder compresses frames for one wire format. Loop only.
 type Encoder interface {
 	// Compress appends a run of whole frames to dst as one unit, which refers to
@@ -47,14 +45,8 @@ type Coding struct {
 // loop's first turn after Subscribe. With a StreamEncoder, the output encodes
 // every frame that it is given from now until Output.EndCoding.
 func (m *Member) SetCoding(c Coding) {
-	s, o := m.set, m.out
-	i := slices.IndexFunc(s.codings, func(k Coding) bool {
-		return k.Format == c.Format && k.Alone == c.Alone && k.MinMembers == c.MinMembers
-	})
-	if i < 0 {
-		i, s.codings = len(s.codings), append(s.codings, c)
-	}
-	o.coding = uint16(i + 1)
+	o := m.out
+	o.coding = m.set.compressor.register(c)
 	if enc, ok := c.Encoder.(StreamEncoder); ok {
 		o.tr, o.streams = &streamSink{Sink: o.tr, enc: enc, skip: o.UnsentBytes()}, true
 	}
@@ -65,7 +57,7 @@ func (m *Member) coding() *Coding {
 	if m.out.coding == 0 {
 		return nil
 	}
-	return &m.set.codings[m.out.coding-1]
+	return &m.set.compressor.codings[m.out.coding-1]
 }
 
 // streamSink holds the state of an Output with a StreamEncoder, so that other

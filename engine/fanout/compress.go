@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
 )
 
 const (
@@ -15,6 +17,25 @@ const (
 	// several milliseconds.
 	maxCompressed = 256 << 10
 )
+
+// compressor encodes batches for the members of one loop. Owned by the loop.
+type compressor struct {
+	lp         *loop.Loop
+	codings    []Coding // those that members have used; only grows, since outputs keep indexes
+	text       []byte   // scratch
+	compressed int64    // see Stats.Compressed
+}
+
+// register returns the value of Output.coding that stands for c.
+func (z *compressor) register(c Coding) uint16 {
+	i := slices.IndexFunc(z.codings, func(k Coding) bool {
+		return k.Format == c.Format && k.Alone == c.Alone && k.MinMembers == c.MinMembers
+	})
+	if i < 0 {
+		i, z.codings = len(z.codings), append(z.codings, c)
+	}
+	return uint16(i + 1)
+}
 
 // unit is a run of a batch's frames that was encoded together. A peer can start
 // at any unit, but never inside one. With a StreamEncoder all its frames end
@@ -44,9 +65,9 @@ func (c *Coding) pays(members int) bool { return c != nil && members >= c.MinMem
 // small to pay for a batch of its own can share single events with its equals on
 // other loops. Connections are spread evenly, so their number is estimated from
 // g's. One member is left out, because even a unique subscription has one.
-func (s *Set) chooseCompression(g *Group) {
+func (g *Group) chooseCompression(otherLoops int) {
 	members := len(g.members) - g.holes
-	g.compress = g.coding.pays(members + (members-1)*s.others)
+	g.compress = g.coding.pays(members + (members-1)*otherLoops)
 	g.singly = g.compress && !g.coding.pays(members)
 }
 
@@ -73,7 +94,7 @@ func (c *Coding) nextUnit(recs []Record) (n, size int) {
 
 // encodeGroup builds the group's batch unit by unit. It returns false when the
 // deadline came first; the next call continues.
-func (s *Set) encodeGroup(g *Group, deadline time.Time) (done bool) {
+func (z *compressor) encodeGroup(g *Group, deadline time.Time) (done bool) {
 	b, c := g.sealed.batch, g.coding
 	for len(b.ends) < len(b.recs) {
 		recs := b.recs[len(b.ends):]
@@ -84,29 +105,29 @@ func (s *Set) encodeGroup(g *Group, deadline time.Time) (done bool) {
 		by, form := g.subs[recs[0].sub].framing(recs[0].trailer)
 		text := recs[0].entry.FrameBy(by, form)
 		if n > 1 {
-			s.text = s.text[:0]
+			z.text = z.text[:0]
 			for i := range recs[:n] {
-				s.text = append(s.text, g.subs[recs[i].sub].frame(&recs[i])...)
+				z.text = append(z.text, g.subs[recs[i].sub].frame(&recs[i])...)
 			}
-			text = s.text
+			text = z.text
 		}
 		switch {
 		case !g.compress || size > maxCompressed:
 			b.appendStored(c, text, n)
 		case n > 1:
-			s.appendCompressed(b, c, text, recs[:n])
+			z.appendCompressed(b, c, text, recs[:n])
 		default:
 			frame := recs[0].entry.EncodedBy(by, form, c.Format, func(frame []byte) []byte {
-				s.stats.Compressed++
-				s.text = c.Encoder.Compress(s.text[:0], frame, []uint32{uint32(len(frame))})
-				return slices.Clone(s.text)
+				z.compressed++
+				z.text = c.Encoder.Compress(z.text[:0], frame, []uint32{uint32(len(frame))})
+				return slices.Clone(z.text)
 			})
 			b.bytes = append(b.bytes, frame...)
 			b.ends = append(b.ends, uint32(len(b.bytes)))
 			b.endUnit(c, text, 1, size-len(frame))
 		}
 		b.buf = b.bytes
-		if g.compress && !s.lp.Now().Before(deadline) {
+		if g.compress && !z.lp.Now().Before(deadline) {
 			return false
 		}
 	}
@@ -121,21 +142,21 @@ func (m *Member) encodeOwn(plain *Batch) *Batch {
 	if !c.encodes(compress) {
 		return plain
 	}
-	b := s.newBatch()
-	s.encode(b, plain, c, compress)
-	s.recycle(plain)
+	b := s.memory.batches.get()
+	s.compressor.encode(b, plain, c, compress)
+	s.memory.batches.put(plain)
 	return b
 }
 
 // encode fills the empty batch b with the frames of plain, and takes its records.
-func (s *Set) encode(b, plain *Batch, c *Coding, compress bool) {
+func (z *compressor) encode(b, plain *Batch, c *Coding, compress bool) {
 	b.bytes = b.buf[:0]
 	for start := uint32(0); len(b.ends) < len(plain.recs); {
 		recs := plain.recs[len(b.ends):]
 		n, size := c.nextUnit(recs)
 		end := plain.ends[len(b.ends)+n-1]
 		if text := plain.bytes[start:end]; compress && recs[0].isCompressible() && size <= maxCompressed {
-			s.appendCompressed(b, c, text, recs[:n])
+			z.appendCompressed(b, c, text, recs[:n])
 		} else {
 			b.appendStored(c, text, n)
 		}
@@ -156,7 +177,7 @@ func (m *Member) windowBytes() int {
 }
 
 // appendCompressed appends text, the frames of recs, to b as one unit.
-func (s *Set) appendCompressed(b *Batch, c *Coding, text []byte, recs []Record) {
+func (z *compressor) appendCompressed(b *Batch, c *Coding, text []byte, recs []Record) {
 	first, start := len(b.ends), len(b.bytes)
 	end := uint32(0)
 	for i := range recs {
@@ -165,7 +186,7 @@ func (s *Set) appendCompressed(b *Batch, c *Coding, text []byte, recs []Record) 
 	}
 	b.bytes = c.Encoder.Compress(b.bytes, text, b.ends[first:])
 	b.endUnit(c, text, len(recs), len(text)-(len(b.bytes)-start))
-	s.stats.Compressed += int64(len(recs))
+	z.compressed += int64(len(recs))
 }
 
 // appendStored appends n frames without compressing them. Only a StreamEncoder

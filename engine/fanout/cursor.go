@@ -113,7 +113,7 @@ func (m *Member) Passed() (e *stream.Entry, ok bool) {
 	case m.state != stateLive:
 		return s.Cursor.entry, s.Cursor.known && !s.Cursor.undelivered
 	}
-	p := m.set.undeliveredFrom(m, m.set.log.Next())
+	p := m.set.matcher.undeliveredFrom(m, m.set.log.Next())
 	if p <= s.from {
 		return nil, true
 	}

@@ -29,16 +29,16 @@ func flushInterval(millis uint16) time.Duration {
 }
 
 // lastFlush returns the last beat that is not after t.
-func (s *Set) lastFlush(t time.Time, interval time.Duration) time.Time {
+func (sc *scheduler) lastFlush(t time.Time, interval time.Duration) time.Time {
 	if interval == 0 {
 		return t
 	}
-	return t.Add(-(t.Sub(s.lp.Began()) % interval))
+	return t.Add(-(t.Sub(sc.lp.Began()) % interval))
 }
 
 // doze is the state of a set that is not rung for routine entries, because all its groups
 // have a delay, and it reads the log at its next beat anyway.
-type sleep struct {
+type flushSleep struct {
 	// Owned by the loop.
 	timer    loop.Timer
 	delays   map[uint16]int // how many subscriptions of groups have each DelayMillis
@@ -55,8 +55,8 @@ type sleep struct {
 }
 
 // countDelays adds the delays of a new group's subscriptions, or with -1 removes them.
-func (s *Set) countDelays(g *Group, n int) {
-	d := &s.sleep
+func (sc *scheduler) countDelays(g *Group, n int) {
+	d := &sc.sleep
 	for _, sub := range g.subs {
 		millis := sub.DelayMillis
 		d.delays[millis] += n
@@ -68,40 +68,39 @@ func (s *Set) countDelays(g *Group, n int) {
 			}
 		case millis < d.shortest || (len(d.delays) == 1 && millis != d.shortest):
 			d.shortest = millis
-			s.wakeUp()
+			sc.wakeUp()
 		}
 	}
 }
 
 // sleepUntilFlush lets routine entries wait for the next beat, if there is one.
-func (s *Set) sleepUntilFlush(now time.Time) {
-	d := &s.sleep
+func (sc *scheduler) sleepUntilFlush(now time.Time) {
+	d := &sc.sleep
 	interval := flushInterval(d.shortest)
-	if interval == 0 || s.router == nil || d.on.Load() {
+	if interval == 0 || d.on.Load() {
 		return
 	}
-	s.lp.Schedule(&d.timer, s.lastFlush(now, interval).Add(interval))
+	sc.lp.Schedule(&d.timer, sc.lastFlush(now, interval).Add(interval))
 	d.on.Store(true)
 }
 
 // wakeUp ends a doze early. The flag is cleared before the turn that reads the log, so no
 // entry is missed.
-func (s *Set) wakeUp() {
-	if s.sleep.on.Swap(false) {
-		s.lp.Cancel(&s.sleep.timer)
-		s.lp.Ring()
+func (sc *scheduler) wakeUp() {
+	if sc.sleep.on.Swap(false) {
+		sc.lp.Cancel(&sc.sleep.timer)
+		sc.lp.Ring()
 	}
 }
 
 // skipsWake reports whether the set will find a routine entry in time without a ring. Any
 // goroutine, after the append.
-func (s *Set) skipsWake() bool {
-	d := &s.sleep
+func (d *flushSleep) skipsWake(lp *loop.Loop) bool {
 	if !d.on.Load() {
 		return false
 	}
 	if d.skipped.Load() == 0 {
-		d.skipped.CompareAndSwap(0, int64(s.lp.Now().Sub(s.lp.Began()))+1)
+		d.skipped.CompareAndSwap(0, int64(lp.Now().Sub(lp.Began()))+1)
 	}
 	return true
 }
@@ -109,13 +108,13 @@ func (s *Set) skipsWake() bool {
 // appendedBy returns the time from which the delays of the next entries count. A later skip
 // is taken only when the entries of the earlier one are matched. Otherwise the time would
 // stand still on a loop that stays behind, and soon no batch would wait.
-func (s *Set) appendedBy(now time.Time) time.Time {
-	d := &s.sleep
-	if s.cursor >= d.lateUntil && d.skipped.Load() != 0 {
-		d.lateSince = s.lp.Began().Add(time.Duration(d.skipped.Swap(0) - 1))
-		d.lateUntil = s.log.Next()
+func (sc *scheduler) appendedBy(now time.Time, cursor stream.Pos) time.Time {
+	d := &sc.sleep
+	if cursor >= d.lateUntil && d.skipped.Load() != 0 {
+		d.lateSince = sc.lp.Began().Add(time.Duration(d.skipped.Swap(0) - 1))
+		d.lateUntil = sc.log.Next()
 	}
-	if s.cursor < d.lateUntil {
+	if cursor < d.lateUntil {
 		return d.lateSince
 	}
 	return now

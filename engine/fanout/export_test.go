@@ -33,7 +33,7 @@ func (m *Member) Lagging() int { return m.group.lagging }
 func (m *Member) OwnPositions() int { return len(m.base) }
 
 // Spare returns how many batches wait for their next use.
-func (s *Set) Spare() int { return len(s.spare) }
+func (s *Set) Spare() int { return len(s.memory.batches.spare) }
 
 // BacklogSample is how many lagging members Backlog looks at.
 const BacklogSample = backlogSample

@@ -13,10 +13,10 @@ import (
 func (m *Member) enqueue(b *Batch) {
 	m.setLagging(true)
 	if m.lag == nil {
-		m.lag = m.set.newLag()
+		m.lag = m.set.slow.newLag()
 	}
 	lim := &m.set.limits
-	m.watch()
+	m.set.slow.watch(m)
 	if m.mirror >= mirrorFollows {
 		if b = m.queueable(b); len(b.recs) == 0 {
 			return
@@ -24,7 +24,7 @@ func (m *Member) enqueue(b *Batch) {
 	}
 	after := m.QueuedBytes() + int64(b.size)
 	keeps := after > min(lim.SoftBytes, lim.HardBytes) && m.cursorSub() != nil
-	sheds := after > lim.SoftBytes && !keeps && m.stalled()
+	sheds := after > lim.SoftBytes && !keeps && m.set.slow.stalled(m)
 	if after <= lim.HardBytes && !sheds && len(m.lag.dropped) == 0 {
 		b.recsHeld = true
 		m.lag.queue.push(b.recs, int64(b.size), b.keep())
@@ -119,7 +119,7 @@ func (m *Member) sendLagBatch() {
 	} else {
 		b = l.queue.build(m.joined(), m.coding(), m.set.limits.LagBytes)
 	}
-	m.set.count(b)
+	m.set.stats.countWrite(b)
 	m.out.writeBatch(b)
 }
 
@@ -149,7 +149,7 @@ func (m *Member) upToDate() {
 		}
 	}
 	m.dropLag()
-	m.meterReplies()
+	m.set.memory.meterReplies(m)
 	if m.mirror >= mirrorAhead && m.state == stateLive {
 		m.restoreMirror()
 	}
@@ -160,12 +160,12 @@ func (m *Member) upToDate() {
 func (m *Member) dropLag() {
 	if l := m.lag; l != nil && l.queue.count == 0 && l.shed == 0 && len(l.dropped) == 0 {
 		m.lag = nil
-		m.set.freeLag(l)
+		m.set.slow.freeLag(l)
 	}
 }
 
-func (s *Set) newLag() *lag {
-	if l := popSpare(&s.lags); l != nil {
+func (sl *slowConsumers) newLag() *lag {
+	if l := popSpare(&sl.lags); l != nil {
 		return l
 	}
 	return new(lag)
@@ -173,10 +173,10 @@ func (s *Set) newLag() *lag {
 
 // freeLag recycles an empty, unreferenced queue. The queue of an ended member
 // is left to the garbage collector.
-func (s *Set) freeLag(l *lag) {
+func (sl *slowConsumers) freeLag(l *lag) {
 	*l = lag{} // a map does not shrink
-	if len(s.lags) < spareLags {
-		s.lags = append(s.lags, l)
+	if len(sl.lags) < spareLags {
+		sl.lags = append(sl.lags, l)
 	}
 }
 
@@ -187,7 +187,7 @@ func (m *Member) rebase() {
 	if m.group.track {
 		m.foldPositions(nil)
 	}
-	m.start = m.set.servedUpTo(m)
+	m.start = m.set.matcher.servedUpTo(m)
 }
 
 // Position is where one subscription stands in one session.

@@ -20,21 +20,21 @@ func (s *Set) EachBehind(f func(*Member)) { s.eachBehind(math.MaxInt, f) }
 // been behind longest. It returns how many there are in all, which is an estimate
 // beyond the limit.
 func (s *Set) eachBehind(limit int, f func(*Member)) (count int) {
-	seen := s.watched.oldest(limit, func(m *Member) {
+	seen := s.slow.watched.oldest(limit, func(m *Member) {
 		if m.state == stateLive && m.behind() {
 			count++
 			f(m)
 		}
 	})
-	s.catching.oldest(limit, f)
-	return int(int64(count)*int64(s.watched.len())/int64(max(seen, 1))) + s.catching.len()
+	s.catchUp.members.oldest(limit, f)
+	return int(int64(count)*int64(s.slow.watched.len())/int64(max(seen, 1))) + s.catchUp.members.len()
 }
 
 // SampleCursors calls f for each subscription with a Cursor whose member catches up. reached is
 // the entry that it has got to, or nil if its Archive has its place. Of many thousands, it visits
 // those that have been behind longest, and returns how many each call stands for. Loop only.
 func (s *Set) SampleCursors(f func(a Archive, reached *stream.Entry)) (weight float64) {
-	seen := s.catching.oldest(backlogSample, func(m *Member) {
+	seen := s.catchUp.members.oldest(backlogSample, func(m *Member) {
 		sub := m.cursorSub()
 		if sub == nil {
 			return
@@ -45,7 +45,7 @@ func (s *Set) SampleCursors(f func(a Archive, reached *stream.Entry)) (weight fl
 			f(c.Archive, e)
 		}
 	})
-	return float64(s.catching.len()) / float64(max(seen, 1))
+	return float64(s.catchUp.members.len()) / float64(max(seen, 1))
 }
 
 // UpToDate reports whether the member neither lags nor catches up. Loop only.
@@ -101,15 +101,15 @@ func (s *Set) Limits() Limits { return s.limits }
 // ObserveDelay records the age of a pass's oldest event at its last write, less
 // the wait that was planned for it. Protocols that run their own passes call it too. Loop only.
 func (s *Set) ObserveDelay(d time.Duration) {
-	s.delays.observe(d)
-	s.longestDelay = max(s.longestDelay, d)
+	s.timings.delays.observe(d)
+	s.timings.longestDelay = max(s.timings.longestDelay, d)
 }
 
 // Delays returns what ObserveDelay has recorded. Loop only.
-func (s *Set) Delays() Durations { return s.delays }
+func (s *Set) Delays() Durations { return s.timings.delays }
 
 // TakeLongestDelay returns the longest delay since its last call. Loop only.
 func (s *Set) TakeLongestDelay() (d time.Duration) {
-	d, s.longestDelay = s.longestDelay, 0
+	d, s.timings.longestDelay = s.timings.longestDelay, 0
 	return d
 }

@@ -326,18 +326,7 @@ func (m *Member) proceed() {
 	}
 	canCatchUp := m.state == stateCatchUp && !m.behind() && !m.waiting
 	if canCatchUp || m.loading() {
-		m.queued = true
-		m.set.ready[m.distance()].push(m)
-		m.set.lp.Ring()
-	}
-}
-
-// park waits until the set's cursor moves.
-func (m *Member) waitForMatcher() {
-	if !m.waiting {
-		m.waiting = true
-		m.set.waiting = append(m.set.waiting, m)
-		m.set.lp.Ring() // the entries ahead may not have woken the loop
+		m.set.catchUp.addReady(m)
 	}
 }
 
@@ -392,17 +381,17 @@ func (m *Member) detach(undo []Record) {
 		m.leaveGroup(undo)
 	}
 	m.state = stateEnded
-	m.set.catching.remove(m)
-	m.unwatch()
-	m.forgetMirror()
+	m.set.catchUp.members.remove(m)
+	m.set.slow.unwatch(m)
+	m.set.snapshots.forgetMirror(m)
 	// Pending replies are still sent: now, or by upToDate once the queue is empty.
 	if m.records() == 0 {
 		m.sendReplies(never)
 	}
 	m.tasks, m.replays = nil, false
-	m.meter()
+	m.set.memory.meter(m)
 	m.set.members--
-	m.set.deactivate()
+	m.set.deactivateIfEmpty()
 }
 
 // cut ends m for reason c and tells its owner.

@@ -21,6 +21,52 @@ const (
 	subBytes = 400
 )
 
+// memory charges the accounts of members that use unusually much memory, and keeps batches
+// for reuse. Owned by the loop.
+//
+// Invariants:
+//
+//   - What this loop has charged to an account is the sum of that account's charges and lists.
+//   - A list is in lists while at least one charge refers to it.
+//   - A member that has ended has no charge (FANOUT-8).
+type memory struct {
+	charges map[*Member]*charge // nil until the first charge
+	lists   map[listKey]*listCharge
+	key     []byte // scratch
+	batches batchPool
+}
+
+func (mem *memory) init(limits Limits) { mem.batches.maxBytes = 2 * limits.WindowBytes }
+
+// batchPool is a free list of batches. Owned by the loop.
+type batchPool struct {
+	spare    []*Batch
+	maxBytes int // a batch whose buffer has grown beyond this is not kept
+}
+
+// get returns an empty batch, which comes back to the pool when its last reference is released.
+func (bp *batchPool) get() *Batch {
+	if b := popSpare(&bp.spare); b != nil {
+		return b
+	}
+	return &Batch{pool: bp}
+}
+
+// put returns an unreferenced batch to the pool. It does not reuse bytes that belong to an
+// entry, or records that a member's queue refers to.
+func (bp *batchPool) put(b *Batch) {
+	if b == nil || len(bp.spare) >= spareBatches || cap(b.buf) > bp.maxBytes {
+		return
+	}
+	recs := b.recs
+	if b.recsHeld {
+		recs = nil
+	}
+	clear(recs)
+	*b = Batch{buf: b.buf[:0], ends: b.ends[:0], units: b.units[:0], recs: recs[:0], pool: bp}
+	bp.spare = append(bp.spare, b)
+}
+
 // Sized is a Selector that knows its memory. Others count only with their canonical text.
 type Sized interface {
 	// Size returns its bytes, and how many keys the largest set of Candidates has.
@@ -81,16 +127,16 @@ func (p *Plan) SizeBytes() int64 {
 
 // SizeBytes estimates the memory of the member's subscriptions and replays.
 func (m *Member) SizeBytes() int64 {
-	own, list := m.measure(m.set.charges[m].waitingSelector(m))
+	own, list := m.measure(m.set.memory.charges[m].waitingSelector(m))
 	return own + list
 }
 
 // Retain charges the member for a selector that its owner keeps for mirrors, also while
 // none has started. It replaces the earlier one; s may be nil.
 func (m *Member) Retain(s Selector) {
-	if b := m.charge(); b != nil {
+	if b := m.set.memory.chargeOf(m); b != nil {
 		b.retained = s
-		m.meter()
+		m.set.memory.meter(m)
 	}
 }
 
@@ -126,44 +172,42 @@ func (m *Member) measure(waiting Selector) (own, list int64) {
 
 // meter updates the charge for the member's subscriptions. Call it when they have grown,
 // and when the member comes to rest or ends.
-func (m *Member) meter() {
-	s := m.set
-	b := s.charges[m]
+func (mem *memory) meter(m *Member) {
+	b := mem.charges[m]
 	waiting := b.waitingSelector(m)
 	own, listBytes := m.measure(waiting)
 	charged := own+listBytes > OrdinaryBytes
 	if charged {
-		b = m.charge()
+		b = mem.chargeOf(m)
 	}
 	if b == nil {
 		return
 	}
 	var list *listCharge
 	if charged {
-		list = s.enterList(m.listKey(b.account, waiting), listBytes)
+		list = mem.enterList(mem.listKey(m, b.account, waiting), listBytes)
 	} else {
 		own = 0
 	}
-	s.leaveList(b.list)
+	mem.leaveList(b.list)
 	b.account.Charge(own - b.own)
 	b.own, b.list = own, list
-	m.meterReplies()
+	mem.meterReplies(m)
 }
 
-func (m *Member) listKey(account *share.Account, waiting Selector) listKey {
-	s := m.set
-	s.key = appendGroupKey(s.key[:0], m)
+func (mem *memory) listKey(m *Member, account *share.Account, waiting Selector) listKey {
+	mem.key = appendGroupKey(mem.key[:0], m)
 	if waiting != nil {
-		s.key = append(s.key, waiting.Canonical()...)
+		mem.key = append(mem.key, waiting.Canonical()...)
 	}
-	return listKey{account, maphash.Bytes(listSeed, s.key)}
+	return listKey{account, maphash.Bytes(listSeed, mem.key)}
 }
 
-func (s *Set) enterList(key listKey, bytes int64) *listCharge {
-	l := s.lists[key]
+func (mem *memory) enterList(key listKey, bytes int64) *listCharge {
+	l := mem.lists[key]
 	if l == nil {
 		l = &listCharge{key: key, bytes: bytes}
-		s.lists[key] = l
+		mem.lists[key] = l
 		key.account.Charge(bytes)
 	}
 	l.members++
@@ -171,24 +215,24 @@ func (s *Set) enterList(key listKey, bytes int64) *listCharge {
 }
 
 // leaveList does nothing with nil.
-func (s *Set) leaveList(l *listCharge) {
+func (mem *memory) leaveList(l *listCharge) {
 	if l == nil {
 		return
 	}
 	l.members--
 	if l.members == 0 {
-		delete(s.lists, l.key)
+		delete(mem.lists, l.key)
 		l.key.account.Give(l.bytes)
 	}
 }
 
 // meterReplies updates the charge for output that is not events, and drops a bill that
 // has become empty. It returns the account if it charges anything.
-func (m *Member) meterReplies() *share.Account {
+func (mem *memory) meterReplies(m *Member) *share.Account {
 	bytes := m.QueuedBytes() - m.eventBytes()
-	b := m.set.charges[m]
+	b := mem.charges[m]
 	if bytes > ordinaryReplyBytes && m.state != stateEnded {
-		b = m.charge()
+		b = mem.chargeOf(m)
 	} else {
 		bytes = 0
 	}
@@ -201,32 +245,31 @@ func (m *Member) meterReplies() *share.Account {
 		return b.account
 	}
 	if b.list == nil {
-		delete(m.set.charges, m)
+		delete(mem.charges, m)
 	}
 	return nil
 }
 
 // limitReplies cuts a member that leaves many replies unread while its account has no room.
 func (m *Member) limitReplies() {
-	if account := m.meterReplies(); account != nil && !account.Admit() {
+	if account := m.set.memory.meterReplies(m); account != nil && !account.Admit() {
 		m.set.disconnect(m, DisconnectHardLimit)
 	}
 }
 
 // bill returns the member's bill, which may be new, or nil if its owner does not pay.
-func (m *Member) charge() *charge {
-	s := m.set
-	if b := s.charges[m]; b != nil {
+func (mem *memory) chargeOf(m *Member) *charge {
+	if b := mem.charges[m]; b != nil {
 		return b
 	}
 	owner, ok := m.owner.(PayingOwner)
 	if !ok {
 		return nil
 	}
-	if s.charges == nil {
-		s.charges, s.lists = map[*Member]*charge{}, map[listKey]*listCharge{}
+	if mem.charges == nil {
+		mem.charges, mem.lists = map[*Member]*charge{}, map[listKey]*listCharge{}
 	}
 	b := &charge{account: owner.Account()}
-	s.charges[m] = b
+	mem.charges[m] = b
 	return b
 }

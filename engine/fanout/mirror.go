@@ -55,7 +55,7 @@ func (m *Member) StartMirror(mi *Mirror) {
 	m.StopMirror(nil)
 	mi.sub = Sub{Selector: mi.Selector, Form: mi.Form, DelayMillis: mi.DelayMillis, mirrors: true}
 	mi.reader = mi.sub
-	m.set.mirrors[m], m.mirror = mi, mirrorBegins
+	m.set.snapshots.setMirror(m, mi, mirrorBegins)
 	m.proceed()
 }
 
@@ -63,7 +63,7 @@ func (m *Member) StartMirror(mi *Mirror) {
 // it. ack, which may be nil, follows its last frame.
 func (m *Member) StopMirror(ack []byte) {
 	follows := m.mirror >= mirrorFollows
-	m.forgetMirror()
+	m.set.snapshots.forgetMirror(m)
 	if m.state == stateEnded || (!follows && ack == nil) {
 		return
 	}
@@ -78,16 +78,9 @@ func (m *Member) StopMirror(ack []byte) {
 	m.proceed()
 }
 
-func (m *Member) forgetMirror() {
-	if m.mirror != mirrorNone {
-		delete(m.set.mirrors, m)
-		m.mirror = mirrorNone
-	}
-}
-
 // renewMirror ends the mirror and has its owner start another.
 func (m *Member) renewMirror() {
-	mi := m.set.mirrors[m]
+	mi := m.set.snapshots.mirrors[m]
 	m.StopMirror(nil)
 	mi.Lapsed()
 }
@@ -104,7 +97,7 @@ func (m *Member) hasToLoad() bool {
 // load advances the mirror until the socket is full, it follows the log, or the
 // deadline passes. Unless d is far, it also stops after one page of a longer snapshot.
 func (m *Member) load(d distance, deadline time.Time) {
-	for mi := m.set.mirrors[m]; m.loading(); {
+	for mi := m.set.snapshots.mirrors[m]; m.loading(); {
 		begins := m.mirror == mirrorBegins
 		if m.stepMirror(mi) {
 			m.follow(mi)
@@ -141,10 +134,10 @@ func (m *Member) stepMirror(mi *Mirror) (arrived bool) {
 // all. The mirror gives up if the log has overtaken it. One that has gone ahead has no queue
 // for queueable to measure, so it also gives up once a snapshot would have been shorter.
 func (m *Member) readChanges(mi *Mirror) (arrived bool) {
-	h, b := m.set.activate(), m.fill()
+	h, b := m.set.matcher.activate(), m.fill()
 	overtaken := false
-	k := m.set.seek(true, &mi.reader)
-	for mi.Next < h && !k.spent() && len(b.bytes) < m.set.pageBytes() {
+	k := m.set.catchUp.seeker.begin(true, &mi.reader)
+	for mi.Next < h && !k.spent() && len(b.bytes) < m.set.snapshots.pageBytes {
 		e, err := m.set.log.At(mi.Next)
 		if overtaken = err != nil; overtaken {
 			break
@@ -182,7 +175,7 @@ func (m *Member) follow(mi *Mirror) {
 // lapse stops the mirror's delivery. The member keeps its group and its list of
 // subscriptions, on which shedding and pacing rely, until it is up to date.
 func (m *Member) needSnapshot() {
-	m.set.mirrors[m].sub.from, m.mirror = never, mirrorStale
+	m.set.snapshots.mirrors[m].sub.from, m.mirror = never, mirrorStale
 	m.dropMirrored()
 }
 
@@ -196,8 +189,8 @@ func (m *Member) queueable(b *Batch) *Batch {
 	if m.mirror == mirrorFollows {
 		lim := &m.set.limits
 		room := lim.SoftBytes
-		if !m.stalled() {
-			room = max(room, m.set.mirrors[m].bytes)
+		if !m.set.slow.stalled(m) {
+			room = max(room, m.set.snapshots.mirrors[m].bytes)
 		}
 		if m.QueuedBytes()+int64(b.size) <= min(room, lim.HardBytes) {
 			return b

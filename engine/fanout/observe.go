@@ -61,4 +61,11 @@ func (m *Member) EachSub(f func(*Sub)) {
 
 // PassDurations returns how long passes took from the first read of the log to
 // the last write, including pauses for the reactor. Loop only.
-func (s *Set) PassDurations() Durations { return s.durations }
+func (s *Set) PassDurations() Durations { return s.timings.passes }
+
+// timings holds a set's measurements of latency.
+type timings struct {
+	passes       Durations
+	delays       Durations
+	longestDelay time.Duration // since the last call of TakeLongestDelay
+}

@@ -18,7 +18,7 @@ type Batch struct {
 	saved int    // bytes that compression saved
 	kept  *Batch // see keep
 
-	home     *Set // the Set that recycles it, or nil
+	pool     *batchPool // where it returns after its last release, or nil
 	refs     int
 	own      bool // one output's buffer of small frames; may grow while unshared
 	recsHeld bool // a private queue refers to recs, so they are not reused
@@ -397,8 +397,8 @@ func (o *Output) shift() {
 
 func (o *Output) release(b *Batch) {
 	b.refs--
-	if b.refs == 0 && b.home != nil {
-		b.home.recycle(b)
+	if b.refs == 0 && b.pool != nil {
+		b.pool.put(b)
 	}
 }
 

@@ -14,9 +14,9 @@ func (m *Member) switchToLog(rest []Record) {
 	m.leaveGroup(rest)
 	m.cursor = rest[0].entry.Pos()
 	m.state, m.selfPaced = stateCatchUp, true
-	m.set.catching.put(m, struct{}{})
-	if m.stalled() {
-		m.set.toSkip = append(m.set.toSkip, m)
+	m.set.catchUp.members.put(m, struct{}{})
+	if m.set.slow.stalled(m) {
+		m.set.catchUp.skipSoon(m)
 	}
 }
 
@@ -33,15 +33,15 @@ type lookahead struct {
 // it keeps its connection. It returns false when the deadline came first.
 func (m *Member) lookAhead(deadline time.Time) (done bool) {
 	s := m.set
-	p := s.watched.get(m)
-	defer func() { s.watched.put(m, p) }()
+	p := s.slow.watched.get(m)
+	defer func() { s.slow.watched.put(m, p) }()
 	a := &p.ahead
 	if a.from != m.cursor {
 		*a = lookahead{from: m.cursor, to: m.cursor}
 		return true
 	}
-	k := s.seek(false, m.subs...)
-	for a.to < s.cursor {
+	k := s.catchUp.seeker.begin(false, m.subs...)
+	for a.to < s.matcher.cursor {
 		if k.late(deadline) {
 			return false
 		}
@@ -59,7 +59,7 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 			}
 			a.count++
 		}
-		a.to = k.after(a.to, s.cursor, a.count > before)
+		a.to = k.after(a.to, s.matcher.cursor, a.count > before)
 	}
 	return true
 }
@@ -71,14 +71,14 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 func (m *Member) queueStalled(deadline time.Time) bool {
 	s := m.set
 	if m.lag == nil {
-		m.lag = s.newLag()
+		m.lag = s.slow.newLag()
 	}
-	if a := s.watched.get(m).ahead; a.from == m.cursor {
+	if a := s.slow.watched.get(m).ahead; a.from == m.cursor {
 		m.cursor = a.to
 		m.countShed(a.count)
 	}
-	k := s.seek(false, m.subs...)
-	for m.cursor < s.cursor {
+	k := s.catchUp.seeker.begin(false, m.subs...)
+	for m.cursor < s.matcher.cursor {
 		if k.late(deadline) {
 			return false
 		}
@@ -98,7 +98,7 @@ func (m *Member) queueStalled(deadline time.Time) bool {
 				return true
 			}
 		}
-		m.cursor = k.after(m.cursor, s.cursor, selected)
+		m.cursor = k.after(m.cursor, s.matcher.cursor, selected)
 	}
 	return true
 }

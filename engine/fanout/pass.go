@@ -34,57 +34,75 @@ const (
 // A question has no rank until it is matched.
 const minMatch = loop.PassBudget / 2
 
-// Drain implements loop.Drainer. It alternates between matching, writing the
-// batches that are due, and members that are catching up, until deadline.
+// Drain implements loop.Drainer. It is one turn of the loop: it matches new entries, writes
+// the batches that are due, and spends the remaining time on low-priority work. It repeats
+// that until nothing is left or the deadline passes, and reports whether work remains.
 func (s *Set) Drain(deadline time.Time) (more bool) {
 	s.reportBehind()
-	turn := s.fullTurns % turnCycle
-	s.fullTurns++
-	if turn == lowPriorityTurn && !s.runLowPriority(deadline) {
+	// Under overload the usual order would starve some work; see turnCycle.
+	phase := s.turn.fullTurns % turnCycle
+	s.turn.fullTurns++
+	if phase == lowPriorityTurn && !s.runLowPriority(deadline) {
 		return true
 	}
-	for s.serveLive(turn == oldestTurn, deadline) {
-		s.fullTurns = 0
+	for {
+		s.matchStep(deadline)
+		if !s.sendDue(phase == oldestTurn, deadline) {
+			return true
+		}
+		s.turn.fullTurns = 0
 		if !s.runLowPriority(deadline) {
 			return true
 		}
-		if !s.hasReady() && !s.hasUnmatched() {
+		if !s.catchUp.hasReady() && !s.matcher.hasUnmatched() {
 			return false
 		}
 		if !s.lp.Now().Before(deadline) {
 			return true
 		}
 	}
-	return true
 }
 
 // hasUnmatched reports whether the log has entries to match.
-func (s *Set) hasUnmatched() bool { return s.active.Load() && s.log.Next() != s.cursor }
+func (mt *matcher) hasUnmatched() bool { return mt.active.Load() && mt.log.Next() != mt.cursor }
 
-// serveLive takes one step of matching and writes what is due. It returns false
-// when the deadline came first.
-func (s *Set) serveLive(oldest bool, deadline time.Time) bool {
-	matches := s.hasUnmatched() && !s.blocked()
-	if !matches && (s.pass.left > 0 || s.dueCount() == 0) {
-		return s.sendDue(oldest, deadline)
+// matchStep matches new entries for a part of the turn, unless matching has to wait for a
+// batch to be written. If no pass is being measured, it begins one.
+func (s *Set) matchStep(deadline time.Time) {
+	sc, matched := &s.scheduler, s.matcher.offset()
+	canMatch := s.matcher.hasUnmatched() && !sc.blocked(matched)
+	if !canMatch && (s.turn.pass.left > 0 || sc.dueCount(matched) == 0) {
+		return
 	}
 	now, until := s.lp.Now(), deadline
-	if s.dueCount() > 0 {
-		until = deadline.Add(-loop.PassBudget / 2) // the rest is for writes
+	if sc.dueCount(matched) > 0 {
+		until = deadline.Add(-loop.PassBudget / 2) // leave time for the writes
 	}
 	if least := now.Add(minMatch); until.Before(least) {
 		until = least
 	}
-	if matches {
+	if canMatch {
 		s.matchNew(now, until)
 	}
-	if s.pass.left <= 0 {
-		s.stats.Passes++
-		if s.pass = (pass{left: s.dueCount(), began: now}); s.pass.left == 0 {
-			s.endPass()
-		}
+	if s.turn.pass.left <= 0 {
+		s.beginPass(now)
 	}
-	return s.sendDue(oldest, deadline)
+}
+
+// beginPass starts to measure how long the batches that are due now take to write.
+func (s *Set) beginPass(now time.Time) {
+	s.stats.Passes++
+	s.turn.pass = pass{left: s.scheduler.dueCount(s.matcher.offset()), began: now}
+	if s.turn.pass.left == 0 {
+		s.endPass()
+	}
+}
+
+// turnState is what one turn of the loop remembers for the next.
+type turnState struct {
+	pass       pass
+	fullTurns  int // consecutive turns that ended with batches still due
+	lateRounds int // consecutive rounds of low-priority work that the deadline interrupted
 }
 
 // endPass records a pass, and rests if the next would follow at once. Busy loops
@@ -96,13 +114,13 @@ func (s *Set) serveLive(oldest bool, deadline time.Time) bool {
 // 60 % to its p99.
 func (s *Set) endPass() {
 	now := s.lp.Now()
-	took := now.Sub(s.pass.began)
-	if took >= minPause && s.pass.eager && s.others > 0 && (s.due[rankRoutine].count > 0 || s.hasUnmatched()) {
-		s.lp.Schedule(&s.pause, now.Add(min(took, maxPause)))
+	took := now.Sub(s.turn.pass.began)
+	if took >= minPause && s.turn.pass.eager && s.others > 0 && (s.scheduler.due[rankRoutine].count > 0 || s.matcher.hasUnmatched()) {
+		s.lp.Schedule(&s.scheduler.pause, now.Add(min(took, maxPause)))
 	}
-	s.durations.observe(took)
-	if s.pass.writes > 0 {
-		s.ObserveDelay(s.pass.late)
+	s.timings.passes.observe(took)
+	if s.turn.pass.writes > 0 {
+		s.ObserveDelay(s.turn.pass.late)
 	}
 }
 
@@ -117,32 +135,32 @@ const (
 // returns false when the deadline came first. While that goes on, every other round
 // begins with one of the later chores, in rotation, so that none starves (FANOUT-9).
 func (s *Set) runLowPriority(deadline time.Time) bool {
-	if !s.resume(deadline) {
+	if !s.catchUp.resume(deadline) {
 		return false
 	}
-	late := s.lateRounds
-	s.lateRounds++
+	late := s.turn.lateRounds
+	s.turn.lateRounds++
 	if late%2 == 1 && !s.runJob(1+late/2%(jobs-1), deadline) {
 		return false
 	}
-	for d := distanceNear; d < distances && s.hasReady(); d++ {
-		if !s.feedReady(d, deadline) {
+	for d := distanceNear; d < distances && s.catchUp.hasReady(); d++ {
+		if !s.catchUp.feedReady(d, deadline) {
 			return false
 		}
 	}
-	if !s.runChecks(deadline) || !s.skipUnmatched(deadline) {
+	if !s.slow.runChecks(deadline) || !s.catchUp.skipUnmatched(deadline) {
 		return false
 	}
-	s.lateRounds = 0
+	s.turn.lateRounds = 0
 	return true
 }
 
 func (s *Set) runJob(job int, deadline time.Time) bool {
 	switch job {
 	case jobStallChecks:
-		return s.runChecks(deadline)
+		return s.slow.runChecks(deadline)
 	case jobSkip:
-		return s.skipUnmatched(deadline)
+		return s.catchUp.skipUnmatched(deadline)
 	}
-	return s.feedReady(distance(job), deadline)
+	return s.catchUp.feedReady(distance(job), deadline)
 }

@@ -121,34 +121,34 @@ func (l *batchList) remove(p *unsentBatch, by int) {
 }
 
 // open begins the next batch of g with the entry at first.
-func (s *Set) open(g *Group, first stream.Pos, firstBytes int64) *unsentBatch {
-	p := s.newUnsent()
+func (sc *scheduler) open(g *Group, first stream.Pos, firstBytes int64) *unsentBatch {
+	p := sc.newUnsent()
 	p.group = g
 	p.first = first
 	p.firstBytes = firstBytes
 	p.recs = p.few[:0]
 	g.open = p
-	s.unsent.push(p, byAge)
-	if s.firstRecent == nil {
-		s.firstRecent = p
+	sc.unsent.push(p, byAge)
+	if sc.firstRecent == nil {
+		sc.firstRecent = p
 	}
 	return p
 }
 
-func (s *Set) newUnsent() *unsentBatch {
-	p := popSpare(&s.pendings)
+func (sc *scheduler) newUnsent() *unsentBatch {
+	p := popSpare(&sc.spare)
 	if p == nil {
 		p = new(unsentBatch)
-		p.timer.Fire = func() { s.raise(p, p.group.leastRank()) }
+		p.timer.Fire = func() { sc.raise(p, p.group.leastRank()) }
 	}
 	return p
 }
 
 // push appends r to an open pending.
-func (s *Set) push(p *unsentBatch, r Record) {
+func (sc *scheduler) push(p *unsentBatch, r Record) {
 	if len(p.recs) == len(p.few) {
-		more := popSpare(&s.records)
-		s.recordRoom -= cap(more)
+		more := popSpare(&sc.records)
+		sc.recordRoom -= cap(more)
 		p.recs = append(more, p.recs...)
 	}
 	p.recs = append(p.recs, r)
@@ -156,36 +156,38 @@ func (s *Set) push(p *unsentBatch, r Record) {
 }
 
 // closeOpen takes the records of an open pending away, and stops its timer.
-func (s *Set) closeOpen(p *unsentBatch) {
-	if len(p.recs) > len(p.few) && s.recordRoom+cap(p.recs) <= spareRecords {
+func (sc *scheduler) closeOpen(p *unsentBatch) {
+	if len(p.recs) > len(p.few) && sc.recordRoom+cap(p.recs) <= spareRecords {
 		clear(p.recs)
-		s.records, s.recordRoom = append(s.records, p.recs[:0]), s.recordRoom+cap(p.recs)
+		sc.records, sc.recordRoom = append(sc.records, p.recs[:0]), sc.recordRoom+cap(p.recs)
 	}
 	if p.full {
-		s.full--
+		sc.full--
 	}
-	s.lp.Cancel(&p.timer)
+	sc.lp.Cancel(&p.timer)
 	p.group.open = nil
 	p.recs = nil
 	p.full = false
 }
 
 // retire removes a pending that is no longer open from all lists, and recycles it.
-func (s *Set) retire(p *unsentBatch) {
-	if s.firstRecent == p {
-		s.firstRecent = p.links[byAge].next
+func (sc *scheduler) retire(p *unsentBatch, cursor stream.Pos) (progressed bool) {
+	if sc.firstRecent == p {
+		sc.firstRecent = p.links[byAge].next
 	}
-	s.unsent.remove(p, byAge)
-	s.due[p.rank].remove(p, byTurn)
-	s.endOverflow(p)
-	s.noteWritten()
+	sc.unsent.remove(p, byAge)
+	sc.due[p.rank].remove(p, byTurn)
+	sc.endOverflow(p)
+	progressed = sc.noteWritten(cursor)
 	if p.noisyAt != 0 {
-		s.endNoisy(p)
+		sc.endNoisy(p)
+		progressed = true
 	}
 	*p = unsentBatch{timer: loop.Timer{Fire: p.timer.Fire}}
-	if len(s.pendings) < spareUnsent {
-		s.pendings = append(s.pendings, p)
+	if len(sc.spare) < spareUnsent {
+		sc.spare = append(sc.spare, p)
 	}
+	return progressed
 }
 
 // popSpare takes the last element of a free list, or returns the zero value.

@@ -3,8 +3,67 @@ package fanout
 import (
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/share"
+	"github.com/sluice-relay/sluice/engine/stream"
 )
+
+// catchUp serves the members that read by themselves, from a replay, a snapshot or the log,
+// instead of receiving a group's batches. It decides whose turn it is. The reading itself is
+// done by the Member (catchup_replay.go). Owned by the loop.
+//
+// Invariants:
+//
+//   - members holds exactly the members in CatchUp.
+//   - A member is in ready at most once, and Member.queued is true while it is.
+//   - A member is in waiting or released at most once, and Member.waiting is true while it is.
+//   - A member is not removed from those queues when it ends. It is ignored when its turn comes.
+type catchUp struct {
+	// Immutable after construction.
+	lp         *loop.Loop
+	log        *stream.Log
+	buffers    *session.Buffers // what a Plan replays by default
+	lookWrites int              // Limits.LookWrites
+
+	members  memberList[struct{}]
+	ready    [distances]readyQueue // can write now
+	waiting  []*Member             // need the matcher's cursor to move first
+	released fifo[*Member]         // were waiting when it moved
+
+	// See catchup_skip.go.
+	toSkip    []*Member // served before the current round over members continues
+	skippedAt logOffset // how far the log was matched when that round began
+
+	seeker  seeker
+	entries []*stream.Entry // scratch of replays
+}
+
+func (cu *catchUp) init(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Limits) {
+	cu.lp, cu.log = lp, log
+	cu.buffers = buffers
+	cu.lookWrites = limits.LookWrites
+	cu.seeker.init(lp, log)
+}
+
+// addReady queues a member that can write, and wakes the loop to serve it.
+func (cu *catchUp) addReady(m *Member) {
+	m.queued = true
+	cu.ready[m.distance()].push(m)
+	cu.lp.Ring()
+}
+
+// waitForMatcher suspends m until the matcher's cursor moves.
+func (cu *catchUp) waitForMatcher(m *Member) {
+	if !m.waiting {
+		m.waiting = true
+		cu.waiting = append(cu.waiting, m)
+		cu.lp.Ring() // the unmatched entries may not have woken the loop
+	}
+}
+
+// skipSoon gives m a turn in skipUnmatched without waiting for the next round.
+func (cu *catchUp) skipSoon(m *Member) { cu.toSkip = append(cu.toSkip, m) }
 
 // distance says how much a member has to read before it is live. The nearest are fed
 // first; package postings explains the design.
@@ -27,7 +86,7 @@ func (m *Member) distance() distance {
 	switch {
 	case m.state != stateCatchUp && m.mirror == mirrorBegins:
 		return distanceUnknown
-	case m.state != stateCatchUp || m.replays || m.cursor+nearEntries < m.set.cursor:
+	case m.state != stateCatchUp || m.replays || m.cursor+nearEntries < m.set.matcher.cursor:
 		return distanceFar
 	case m.tasks != nil:
 		return distanceUnknown
@@ -89,42 +148,43 @@ func (q *readyQueue) endTurn(l *accountQueue) {
 }
 
 // hasReady reports whether a member waits to be fed.
-func (s *Set) hasReady() bool {
-	return len(s.ready[distanceNear].accounts)+len(s.ready[distanceUnknown].accounts)+len(s.ready[distanceFar].accounts) > 0
+func (cu *catchUp) hasReady() bool {
+	return len(cu.ready[distanceNear].accounts)+len(cu.ready[distanceUnknown].accounts)+len(cu.ready[distanceFar].accounts) > 0
 }
 
 // feedReady feeds the members of one distance, each once. An account's turn lasts until
 // the deadline, so accounts get equal time, whatever their members cost. It returns false
 // when the deadline came first.
-func (s *Set) feedReady(d distance, deadline time.Time) bool {
-	q := &s.ready[d]
+func (cu *catchUp) feedReady(d distance, deadline time.Time) bool {
+	q := &cu.ready[d]
 	for range q.turns.len() {
 		l := q.turns.pop()
-		inTime := s.feedAccount(l, d, deadline)
+		inTime := cu.feedAccount(l, d, deadline)
 		q.endTurn(l)
-		if !inTime || (q.turns.len() > 0 && !s.lp.Now().Before(deadline)) {
+		if !inTime || (q.turns.len() > 0 && !cu.lp.Now().Before(deadline)) {
 			return false
 		}
 	}
 	return true
 }
 
-func (s *Set) feedAccount(l *accountQueue, d distance, deadline time.Time) bool {
+func (cu *catchUp) feedAccount(l *accountQueue, d distance, deadline time.Time) bool {
 	for i := range l.members.len() {
 		m := l.members.pop()
 		m.queued = false
 		if m.state == stateCatchUp || m.loading() {
-			s.feedContained(m, d, deadline)
+			m.feedContained(d, deadline)
 		}
-		if i&7 == 7 && !s.lp.Now().Before(deadline) {
+		if i&7 == 7 && !cu.lp.Now().Before(deadline) {
 			return false
 		}
 	}
 	return true
 }
 
-func (s *Set) feedContained(m *Member, d distance, deadline time.Time) {
-	defer s.seeker.reset()
+func (m *Member) feedContained(d distance, deadline time.Time) {
+	s := m.set
+	defer s.catchUp.seeker.reset()
 	defer func() {
 		if r := recover(); r != nil {
 			s.lp.CountPanic(r)

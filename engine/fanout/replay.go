@@ -52,7 +52,7 @@ func (m *Member) plan(sub *Sub, p Plan) {
 	if p.Sources != nil {
 		t.sources = p.Sources()
 	} else {
-		t.sources = []*session.Buffers{m.set.buffers}
+		t.sources = []*session.Buffers{m.set.catchUp.buffers}
 	}
 	if p.Permit != nil {
 		t.visible = make(map[string]bool)
@@ -114,7 +114,7 @@ func (m *Member) feed(d distance, deadline time.Time) {
 			m.passCatchUp()
 		}
 		// One that has arrived joins now. By its next turn the cursor would have moved again.
-		arrived := m.cursor == m.set.cursor && m.tasks == nil && m.replies.count() == 0
+		arrived := m.cursor == m.set.matcher.cursor && m.tasks == nil && m.replies.count() == 0
 		if m.distance() > d || (!m.set.lp.Now().Before(deadline) && !arrived) {
 			m.proceed()
 			return
@@ -133,7 +133,7 @@ func (m *Member) feed(d distance, deadline time.Time) {
 // them.
 func (m *Member) feedStep() (more bool) {
 	m.removeEnded(m.cursor)
-	switch edge := m.set.cursor; {
+	switch edge := m.set.matcher.cursor; {
 	case m.replies.count() > 0 && (m.replays || m.replies.list[0].barrier <= m.cursor):
 		// A reply's barrier is where the log ended when its request came. The member has been
 		// served up to there, or it replays, and a pong must not wait for a long replay.
@@ -160,22 +160,22 @@ func (m *Member) feedStep() (more bool) {
 		return false
 	case len(m.subs) == 0:
 		m.state = stateIdle
-		m.meter()
-		m.set.catching.remove(m)
+		m.set.memory.meter(m)
+		m.set.catchUp.members.remove(m)
 		return false
 	case m.cursor < max(edge, m.since):
 		m.readLog(max(edge, m.since))
 	case m.cursor > edge:
 		// The member has read entries that the set has yet to match. Wait for the set.
-		m.waitForMatcher()
+		m.set.catchUp.waitForMatcher(m)
 		return false
 	case m.mirror >= mirrorAhead:
 		m.restoreMirror()
 	default:
 		m.state, m.selfPaced = stateLive, false
-		m.set.catching.remove(m)
+		m.set.catchUp.members.remove(m)
 		m.set.join(m)
-		m.meter()
+		m.set.memory.meter(m)
 		m.proceed()
 		return false
 	}
@@ -200,7 +200,7 @@ func (m *Member) readLog(limit stream.Pos) {
 	b := m.fill()
 	p := m.cursor
 	var last *stream.Entry
-	k := m.set.seek(!m.selfPaced, m.subs...)
+	k := m.set.catchUp.seeker.begin(!m.selfPaced, m.subs...)
 	for p < limit && !k.spent() && len(b.bytes) < m.windowBytes() {
 		e, err := m.set.log.At(p)
 		if err != nil && p == m.cursor {
@@ -267,7 +267,7 @@ func (m *Member) appendGap(b *Batch, s *Sub, name string, earliest stream.Sequen
 
 // fill returns an empty batch to read into.
 func (m *Member) fill() *Batch {
-	b := m.set.newBatch()
+	b := m.set.memory.batches.get()
 	b.bytes = b.buf[:0]
 	m.filling = b
 	return b
@@ -280,10 +280,10 @@ func (m *Member) write(b *Batch) {
 	b = m.encodeOwn(b)
 	m.filling = nil
 	if len(b.bytes) == 0 {
-		m.set.recycle(b)
+		m.set.memory.batches.put(b)
 		return
 	}
-	m.set.count(b)
+	m.set.stats.countWrite(b)
 	b.refs++
 	m.out.writeBatch(b)
 	m.out.release(b)
@@ -358,7 +358,7 @@ func (m *Member) nextSession(t *task) bool {
 // examined.
 func (m *Member) replaySession(t *task, b *Batch) int {
 	room := max(m.windowBytes()-len(b.bytes), 1)
-	list, gap, goesOn, done := t.cur.buffers.Next(&t.cur.replay, m.set.entries[:0], feedEntries/8, room)
+	list, gap, goesOn, done := t.cur.buffers.Next(&t.cur.replay, m.set.catchUp.entries[:0], feedEntries/8, room)
 	if gap { // also covers a gap at the start
 		t.cur.exhausted, t.cur.earliest = true, goesOn
 	}
@@ -367,7 +367,7 @@ func (m *Member) replaySession(t *task, b *Batch) int {
 		m.replayEntry(t, b, e)
 	}
 	clear(list)
-	m.set.entries = list[:0]
+	m.set.catchUp.entries = list[:0]
 	t.active = !done
 	return n
 }

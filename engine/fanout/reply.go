@@ -76,7 +76,7 @@ func (m *Member) Reply(frame []byte) {
 		m.out.sendOrdered(frame)
 	case m.replays || m.selfPaced || m.behind():
 		m.out.sendReply(frame)
-	case m.state == stateLive && m.set.undeliveredFrom(m, h) >= h,
+	case m.state == stateLive && m.set.matcher.undeliveredFrom(m, h) >= h,
 		m.state == stateCatchUp && m.cursor >= h:
 		m.out.sendOrdered(frame)
 	default:
@@ -90,14 +90,14 @@ func (m *Member) Reply(frame []byte) {
 // Events that they must follow do not wait for a delay.
 func (m *Member) answer() {
 	for m.state == stateLive && m.barrier() != never {
-		served := m.set.servedUpTo(m)
+		served := m.set.matcher.servedUpTo(m)
 		m.sendReplies(served)
 		switch next := m.barrier(); {
 		case next == never:
 		case m.finishing() && served >= m.finishAt:
 			m.finished()
-		case next > m.set.cursor:
-			m.waitForMatcher()
+		case next > m.set.matcher.cursor:
+			m.set.catchUp.waitForMatcher(m)
 			return
 		case m.held():
 			m.sendHeld()
@@ -131,7 +131,7 @@ func (m *Member) Urgent(frame []byte) bool {
 		return false
 	}
 	m.out.SendUrgent(frame)
-	m.meterReplies()
+	m.set.memory.meterReplies(m)
 	return true
 }
 

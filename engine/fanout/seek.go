@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/postings"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
@@ -23,7 +24,12 @@ const (
 // Package postings explains the design. A set has one, which serves one member at a
 // time, so a member that waits keeps no keys. Owned by the loop.
 type seeker struct {
-	set   *Set
+	lp         *loop.Loop
+	log        *stream.Log
+	sweepTimer loop.Timer // see planSweep
+	tested     int64      // see Stats.Tested
+	lookups    int64      // see Stats.Lookups
+
 	subs  []*Sub // those that may select something
 	eager bool   // see stream.Log.Postings
 	work  int    // selectors tested or looked up since the clock was last checked
@@ -39,10 +45,14 @@ type seeker struct {
 	offsets []uint16 // scratch
 }
 
+func (k *seeker) init(lp *loop.Loop, log *stream.Log) {
+	k.lp, k.log = lp, log
+	k.sweepTimer.Fire = k.sweep
+}
+
 // seek returns the set's seeker for one step of these subscriptions. It keeps what it
 // knows if they are those of the last step.
-func (s *Set) seek(eager bool, subs ...*Sub) *seeker {
-	k := &s.seeker
+func (k *seeker) begin(eager bool, subs ...*Sub) *seeker {
 	reading := k.spare[:0]
 	for _, sub := range subs {
 		if sub.from != never {
@@ -80,7 +90,7 @@ func (k *seeker) late(deadline time.Time) bool {
 		return false
 	}
 	k.work = 0
-	return !k.set.lp.Now().Before(deadline)
+	return !k.lp.Now().Before(deadline)
 }
 
 // after returns the position to test after p, which the caller has tested. No entry
@@ -89,7 +99,7 @@ func (k *seeker) late(deadline time.Time) bool {
 //
 // While each entry is selected, it needs no postings and builds none.
 func (k *seeker) after(p, limit stream.Pos, selected bool) stream.Pos {
-	k.set.stats.Tested++
+	k.tested++
 	k.work += max(len(k.subs), 1)
 	p++
 	last := limit - 1
@@ -130,12 +140,12 @@ func (k *seeker) markBlock(p, limit stream.Pos) bool {
 	if len(k.keys) == 0 && !k.loadKeys(int(limit-p)) {
 		return false
 	}
-	b := k.set.log.Postings(p, limit, k.eager)
+	b := k.log.Postings(p, limit, k.eager)
 	k.base = b.Base
 	k.from, k.end = p, b.End
 	if b.Built {
 		k.work += feedEntries
-		k.set.planSweep()
+		k.planSweep()
 	}
 	if b.List == nil || !k.markCandidates(b) {
 		for i := range k.marks {
@@ -161,7 +171,7 @@ func (k *seeker) markCandidates(b stream.Block) (served bool) {
 
 // lookUp sets k.offsets to one selector's candidates, as [postings.List.Select] does.
 func (k *seeker) lookUp(list *postings.List, sets [][]uint64, from int) (served bool) {
-	k.set.stats.Lookups++
+	k.lookups++
 	k.offsets, served = list.Select(k.offsets[:0], sets, from)
 	if served {
 		for _, keys := range sets {
@@ -194,14 +204,14 @@ func (k *seeker) loadKeys(entries int) bool {
 }
 
 // planSweep makes a set that has built postings sweep the log until all are freed.
-func (s *Set) planSweep() {
-	if !s.sweepTimer.Scheduled() {
-		s.lp.Schedule(&s.sweepTimer, s.lp.Now().Add(sweepEvery))
+func (k *seeker) planSweep() {
+	if !k.sweepTimer.Scheduled() {
+		k.lp.Schedule(&k.sweepTimer, k.lp.Now().Add(sweepEvery))
 	}
 }
 
-func (s *Set) sweep() {
-	if s.log.SweepPostings() {
-		s.planSweep()
+func (k *seeker) sweep() {
+	if k.log.SweepPostings() {
+		k.planSweep()
 	}
 }

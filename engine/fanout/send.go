@@ -11,15 +11,20 @@ import (
 // sendDue writes the batches that are due. It returns false when the deadline came
 // first.
 func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
-	for p := s.nextDue(oldest); p != nil; p = s.nextDue(oldest) {
+	for {
+		p := s.scheduler.nextDue(oldest, s.matcher.offset())
+		if p == nil {
+			break
+		}
 		if !s.send(p, deadline) {
-			s.noteUnwritten()
+			s.scheduler.noteUnwritten()
+			s.reportBehind()
 			return false
 		}
 		s.finish(p)
 	}
-	if s.pass.left > 0 { // the others were dropped with their groups
-		s.pass.left = 0
+	if s.turn.pass.left > 0 { // the others were dropped with their groups
+		s.turn.pass.left = 0
 		s.endPass()
 	}
 	return true
@@ -27,25 +32,26 @@ func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
 
 // nextDue returns the first batch of the highest rank, or the oldest among the first
 // of each rank. It returns nil if none is due.
-func (s *Set) nextDue(oldest bool) (next *unsentBatch) {
-	for r := rankAwaited; r >= s.lowestDue(); r-- {
-		if p := s.due[r].head; p != nil && (next == nil || (oldest && p.first < next.first)) {
+func (sc *scheduler) nextDue(oldest bool, matched logOffset) (next *unsentBatch) {
+	lowest := sc.lowestDue(matched)
+	for r := rankAwaited; r >= lowest; r-- {
+		if p := sc.due[r].head; p != nil && (next == nil || (oldest && p.first < next.first)) {
 			next = p
 		}
 	}
 	return next
 }
 
-func (s *Set) dueCount() (n int) {
-	for r := s.lowestDue(); r < ranks; r++ {
-		n += s.due[r].count
+func (sc *scheduler) dueCount(matched logOffset) (n int) {
+	for r := sc.lowestDue(matched); r < ranks; r++ {
+		n += sc.due[r].count
 	}
 	return n
 }
 
 // lowestDue leaves out routine batches during a rest, unless matching waits for them.
-func (s *Set) lowestDue() rank {
-	if s.pause.Scheduled() && !s.blocked() {
+func (sc *scheduler) lowestDue(matched logOffset) rank {
+	if sc.pause.Scheduled() && !sc.blocked(matched) {
 		return rankUrgent
 	}
 	return rankState
@@ -61,7 +67,7 @@ func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 		s.seal(p)
 	}
 	b := p.batch
-	if g.coding.encodes(g.compress) && !s.encodeGroup(g, deadline) {
+	if g.coding.encodes(g.compress) && !s.compressor.encodeGroup(g, deadline) {
 		return false
 	}
 	for p.next < len(g.members) {
@@ -79,8 +85,8 @@ func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 			m.answers = false
 			m.proceed()
 		}
-		s.pass.writes++
-		checksClock := s.pass.writes%s.limits.LookWrites == 0 || p.noisyAt != 0 // a flood's writes are long
+		s.turn.pass.writes++
+		checksClock := s.turn.pass.writes%s.limits.LookWrites == 0 || p.noisyAt != 0 // a flood's writes are long
 		if checksClock && !s.lp.Now().Before(deadline) {
 			return false
 		}
@@ -90,34 +96,36 @@ func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 
 // seal moves the records of p into a batch, and builds its bytes.
 func (s *Set) seal(p *unsentBatch) {
-	g, b := p.group, s.newBatch()
-	remainder := s.splitPiece(p)
+	g, b := p.group, s.memory.batches.get()
+	remainder := s.scheduler.splitPiece(p)
 	b.recs, b.refs = append(b.recs, p.recs...), 1
 	if g.delays {
 		b.recs = slices.DeleteFunc(b.recs, withdrawn)
 	}
-	s.closeOpen(p)
+	s.scheduler.closeOpen(p)
 	g.sealed, p.batch = p, b
 	if r, ok := g.trailerOf(b.recs); ok {
 		b.recs, b.trailers = append(b.recs, r), 1
 	}
 	if len(remainder) > 0 {
-		s.openRemainder(p, remainder)
+		s.scheduler.openRemainder(p, remainder)
 	}
 	b.size = sizeOf(b.recs)
-	s.chooseCompression(g)
+	g.chooseCompression(s.others)
 	g.build(b)
 }
 
 // finish ends a pending that was sent, and queues the group's next one if it is due.
 func (s *Set) finish(p *unsentBatch) {
 	g, b := p.group, p.batch
-	s.pass.late = max(s.pass.late, s.log.Age(p.cause)-p.planned)
-	s.pass.eager = s.pass.eager || !g.delays
-	s.retire(p)
+	s.turn.pass.late = max(s.turn.pass.late, s.log.Age(p.cause)-p.planned)
+	s.turn.pass.eager = s.turn.pass.eager || !g.delays
+	if s.scheduler.retire(p, s.matcher.cursor) {
+		s.notifyProgress()
+	}
 	b.refs--
 	if b.refs == 0 {
-		s.recycle(b)
+		s.memory.batches.put(b)
 	}
 	g.sealed = nil
 	g.compact()
@@ -126,11 +134,11 @@ func (s *Set) finish(p *unsentBatch) {
 	}
 	if g.empty() {
 		s.dropGroup(g)
-	} else if next := g.open; next != nil && next.rank != rankHeld {
-		s.due[next.rank].push(next, byTurn)
+	} else {
+		s.scheduler.queueOpen(g)
 	}
-	s.pass.left--
-	if s.pass.left == 0 {
+	s.turn.pass.left--
+	if s.turn.pass.left == 0 {
 		s.endPass()
 	}
 }
@@ -145,12 +153,12 @@ func (s *Set) deliver(m *Member, b *Batch) {
 		m.enqueue(b)
 		return
 	}
-	s.count(b)
+	s.stats.countWrite(b)
 	if !m.out.writeBatch(b) {
 		s.stats.ShortWrite++
 		b.recsHeld = true
 		m.setLagging(true)
-		m.watch()
+		m.set.slow.watch(m)
 	}
 }
 
@@ -166,11 +174,11 @@ func (s *Set) deliverAlone(m *Member, recs []Record) {
 	s.deliver(m, b)
 }
 
-func (s *Set) count(b *Batch) {
-	s.stats.Writes++
-	s.stats.SavedBytes += int64(b.saved)
-	s.stats.Deliveries += int64(len(b.recs) - b.trailers)
-	s.stats.Bytes += int64(len(b.bytes))
+func (s *Stats) countWrite(b *Batch) {
+	s.Writes++
+	s.SavedBytes += int64(b.saved)
+	s.Deliveries += int64(len(b.recs) - b.trailers)
+	s.Bytes += int64(len(b.bytes))
 }
 
 // unserved returns the records that the group of a live member counts, and that
@@ -186,12 +194,12 @@ func (m *Member) unserved() (sealed, open []Record) {
 }
 
 // servedUpTo returns the position up to which a live member was served.
-func (s *Set) servedUpTo(m *Member) stream.Pos {
+func (mt *matcher) servedUpTo(m *Member) stream.Pos {
 	switch sealed, open := m.unserved(); {
 	case len(sealed) > 0:
 		return sealed[0].entry.Pos()
 	case len(open) > 0:
 		return open[0].entry.Pos()
 	}
-	return s.cursor
+	return mt.cursor
 }

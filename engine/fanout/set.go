@@ -1,7 +1,6 @@
 package fanout
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
@@ -63,93 +62,40 @@ const (
 	spareLags = 4096
 )
 
-// Set is the fan-out state of one loop: its members, groups, index, and its
-// cursor into the log. All methods are loop only unless they say otherwise.
-//
-// The entries before the cursor have been matched. A live member has got those
-// that it selects, or its group has a pending with them; see servedUpTo.
+// Set is the fan-out state of one event loop. It consists of parts that each own their
+// state, and none of which refers to the Set. Set itself has the exported API and the steps
+// that involve several parts: a turn (turn.go), and joining, leaving and disconnecting
+// (join.go). Only the loop's goroutine may call a method, unless the method says otherwise.
 type Set struct {
 	// Immutable after construction.
-	log     *stream.Log
-	buffers *session.Buffers
-	limits  Limits
-	lp      *loop.Loop
-	router  *router // nil without a Waker
-	bit     uint64  // of this set in the router's masks
-	others  int     // how many other sets share the Waker
+	log    *stream.Log
+	limits Limits
+	lp     *loop.Loop
+	others int // how many other sets share the Waker
 
-	// Owned by the loop.
-	groups     map[string]*Group // of equal ones, the first in their ring
-	groupCount int
-	index      Index[groupSub]
-	cursor     stream.Pos
-	step       step
-	pass       pass
-	pause      loop.Timer // while it is set, routine batches wait
-	sleep      sleep
-	noisy      noisy
-	overflow   overflow
-	behind     behind
-	fullTurns  int // in a row, that ended with batches due
-	lateRounds int // rounds of chores in a row that the deadline has ended
+	// Owned by the loop, except for the fields that a part marks as atomic.
+	matcher    matcher       // which groups get an entry
+	scheduler  scheduler     // when each group's batch is written
+	catchUp    catchUp       // the members that read the log or a replay by themselves
+	slow       slowConsumers // the members whose sockets are full
+	snapshots  snapshots     // mirrors, and the pages of their snapshots
+	memory     memory        // charges to accounts, and reusable batches
+	compressor compressor
 
-	unsent      batchList        // all, oldest first
-	firstRecent *unsentBatch     // the first of them that makeOldDue has not seen
-	due         [ranks]batchList // by rank; none is held
-	full        int              // open ones of BatchBytes
-
-	ready    [distances]readyQueue
-	waiting  []*Member     // ahead of the cursor, or with a reply ahead of it
-	released fifo[*Member] // were waiting when the cursor moved
-
-	routedFrom stream.Pos // routes from here on cover the whole index
-
-	catching     memberList[struct{}] // members in CatchUp
-	toSkip       []*Member            // to be skimmed before the rest of the round of catching
-	skippedAt    stream.Pos
-	skippedBytes int64
-
-	seeker     seeker
-	sweepTimer loop.Timer
-
-	watched    memberList[progress] // members that lag or are paced
-	checkTimer loop.Timer
-
-	charges map[*Member]*charge // of those that keep more than is ordinary
-	lists   map[listKey]*listCharge
-
-	mirrors map[*Member]*Mirror
-	pages   pages
-
-	pendings   []*unsentBatch // free list
-	records    [][]Record     // free list
-	recordRoom int            // the capacity of all records
-
-	spare   []*Batch
-	entries []*stream.Entry // scratch of replays
-	key     []byte          // scratch of join
-	lags    []*lag          // free list
-	text    []byte          // scratch of compression
-	codings []Coding        // those that members have used
+	turn    turnState
 	members int
-	stats   Stats
+	stats   Stats // without the counters that the parts keep; see Stats
+	timings timings
 
-	durations    Durations
-	delays       Durations
-	longestDelay time.Duration
-
-	// Atomic.
-	active  atomic.Bool   // the loop has subscriptions: ring it on append
-	reached atomic.Uint64 // copy of cursor for other goroutines
-	passed  atomic.Int64  // bytes of the log that are behind the cursor
-
-	// OnProgress, when set, is called when the cursor has moved. Set before use.
+	// OnProgress, if set, is called when Reached, NoisyFrom or BehindFrom may have changed in
+	// a way that lets waiting publishers continue. Set it before use.
 	OnProgress func()
-	// IsFlood, when set, reports whether an entry's publisher floods the log, and waits for
-	// NoisyFrom. It is called for each entry that has a match. Set before use.
+	// IsFlood, if set, reports whether an entry comes from a noisy publisher: one that sends
+	// far more than the others, and that the caller holds back by watching NoisyFrom. It is
+	// called for each entry that has a match. Set it before use.
 	IsFlood func(*stream.Entry) bool
-	// PublishersWait says that all publishers wait for BehindFrom, so that matching need not
-	// wait for a full batch. Set before use.
+	// PublishersWait promises that the caller holds back all publishers while BehindFrom
+	// reports a position. Matching can then continue past a full batch. Set it before use.
 	PublishersWait bool
 }
 
@@ -173,107 +119,96 @@ type Stats struct {
 // NewSet returns the fan-out state of lp, which reads log and replays from
 // buffers. It adds itself to the loop's turns.
 func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Limits) *Set {
-	s := &Set{log: log, buffers: buffers, limits: limits.withDefaults(), lp: lp, groups: map[string]*Group{}}
-	s.reached.Store(^uint64(0))
-	s.mirrors, s.pages.expiry.Fire = map[*Member]*Mirror{}, s.pages.clear
-	s.checkTimer.Fire, s.pause.Fire = s.planChecks, func() {}
-	s.seeker.set = s
-	s.sweepTimer.Fire = s.sweep
-	s.sleep.delays = map[uint16]int{}
-	s.sleep.timer.Fire = func() { s.sleep.on.Store(false) } // the turn goes on to read the log
+	limits = limits.withDefaults()
+	s := &Set{log: log, limits: limits, lp: lp}
+	s.matcher.init(lp, log)
+	s.scheduler.init(lp, log, limits)
+	s.catchUp.init(lp, log, buffers, limits)
+	s.slow.init(lp, limits)
+	s.snapshots.init(lp, limits)
+	s.memory.init(limits)
+	s.compressor.lp = lp
 	lp.AddDrainer(s)
 	return s
 }
 
 // Active reports whether the loop follows the log. Without a Waker, it then has
 // to be rung when an entry was appended. Any goroutine, after the append.
-func (s *Set) Active() bool { return s.active.Load() }
+func (s *Set) Active() bool { return s.matcher.active.Load() }
 
 // Reached returns how far the loop has read the log, as a position and in
 // bytes. ok is false if the loop is not following the log. Any goroutine.
 func (s *Set) Reached() (p stream.Pos, bytes int64, ok bool) {
-	r := s.reached.Load()
-	return stream.Pos(r), s.passed.Load(), r != ^uint64(0)
+	r := s.matcher.reached.Load()
+	return stream.Pos(r), s.matcher.passed.Load(), r != ^uint64(0)
 }
 
 // Stats returns the counters. Loop only.
-func (s *Set) Stats() Stats { return s.stats }
+func (s *Set) Stats() Stats {
+	stats := s.stats
+	stats.Tested = s.catchUp.seeker.tested
+	stats.Lookups = s.catchUp.seeker.lookups
+	stats.Compressed = s.compressor.compressed
+	return stats
+}
 
 // Members returns how many members the set has. Loop only.
 func (s *Set) Members() int { return s.members }
 
 // Groups returns how many groups of live members the set has. Loop only.
-func (s *Set) Groups() int { return s.groupCount }
+func (s *Set) Groups() int { return s.matcher.groupCount }
 
 // activate makes the loop follow the log and returns the position from which a
 // subscription registered now is live. The order matters: an append that is not
 // in the replay sees the flag and rings.
-func (s *Set) activate() stream.Pos {
-	if s.active.Load() {
-		return s.log.Next()
+func (mt *matcher) activate() stream.Pos {
+	if mt.active.Load() {
+		return mt.log.Next()
 	}
-	s.active.Store(true)
-	next := s.log.Next()
-	s.passed.Store(s.log.TotalBytes())
-	s.setCursor(next)
+	mt.active.Store(true)
+	next := mt.log.Next()
+	mt.passed.Store(mt.log.TotalBytes())
+	mt.setCursor(next)
 	return next
 }
 
-// deactivate stops following the log when the last subscription has gone.
-func (s *Set) deactivate() {
+// deactivateIfEmpty stops following the log once the last member has ended.
+func (s *Set) deactivateIfEmpty() {
 	if s.members == 0 {
-		s.active.Store(false)
-		s.reached.Store(^uint64(0))
+		s.matcher.deactivate()
 	}
 }
 
-func (s *Set) setCursor(p stream.Pos) {
-	s.cursor = p
-	s.reached.Store(uint64(p))
+func (mt *matcher) setCursor(p stream.Pos) {
+	mt.cursor = p
+	mt.reached.Store(uint64(p))
 }
 
 // unpark lets the members that waited for the cursor go on.
-func (s *Set) releaseWaiting() {
-	if len(s.released.in) == 0 { // without a copy, however many wait
-		s.released.in, s.waiting = s.waiting, s.released.in
+func (cu *catchUp) releaseWaiting() {
+	if len(cu.released.in) == 0 { // without a copy, however many wait
+		cu.released.in, cu.waiting = cu.waiting, cu.released.in
 	}
-	s.released.in = append(s.released.in, s.waiting...)
-	clear(s.waiting)
-	s.waiting = s.waiting[:0]
+	cu.released.in = append(cu.released.in, cu.waiting...)
+	clear(cu.waiting)
+	cu.waiting = cu.waiting[:0]
 }
 
 // resume continues unparked members. It returns false when the deadline came first.
-func (s *Set) resume(deadline time.Time) bool {
-	for n := 1; s.released.len() > 0; n++ {
-		m := s.released.pop()
+func (cu *catchUp) resume(deadline time.Time) bool {
+	for n := 1; cu.released.len() > 0; n++ {
+		m := cu.released.pop()
 		m.waiting = false
 		m.proceed()
-		if n%s.limits.LookWrites == 0 && s.released.len() > 0 && !s.lp.Now().Before(deadline) {
+		if n%cu.lookWrites == 0 && cu.released.len() > 0 && !cu.lp.Now().Before(deadline) {
 			return false
 		}
 	}
 	return true
 }
 
-// newBatch returns an empty pooled batch.
-func (s *Set) newBatch() *Batch {
-	if b := popSpare(&s.spare); b != nil {
-		return b
+func (s *Set) notifyProgress() {
+	if s.OnProgress != nil {
+		s.OnProgress()
 	}
-	return &Batch{home: s}
-}
-
-// recycle returns an unreferenced batch to the free list. It does not reuse
-// bytes that belong to an entry, or records that a member's queue refers to.
-func (s *Set) recycle(b *Batch) {
-	if b == nil || len(s.spare) >= spareBatches || cap(b.buf) > 2*s.limits.WindowBytes {
-		return
-	}
-	recs := b.recs
-	if b.recsHeld {
-		recs = nil
-	}
-	clear(recs)
-	*b = Batch{buf: b.buf[:0], ends: b.ends[:0], units: b.units[:0], recs: recs[:0], home: s}
-	s.spare = append(s.spare, b)
 }

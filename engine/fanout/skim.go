@@ -9,40 +9,40 @@ const skipShare = 8
 
 // planSkipping begins a round of skimming when the log has moved far enough and the
 // last round is over.
-func (s *Set) planSkipping() {
-	entries, bytes := s.log.Capacity()
-	passed := s.passed.Load()
-	if s.catching.round != nil ||
-		(int(s.cursor-s.skippedAt) < entries/skipShare && passed-s.skippedBytes < bytes/skipShare) {
+func (cu *catchUp) planSkipping(matched logOffset) {
+	entries, bytes := cu.log.Capacity()
+	if cu.members.round != nil ||
+		(int(matched.pos-cu.skippedAt.pos) < entries/skipShare && matched.bytes-cu.skippedAt.bytes < bytes/skipShare) {
 		return
 	}
-	s.skippedAt, s.skippedBytes = s.cursor, passed
-	s.catching.beginRound()
+	cu.skippedAt = matched
+	cu.members.beginRound()
 }
 
 // skim advances blocked members in CatchUp past entries that they do not
 // select, so that unrelated traffic cannot overrun them (R423). It returns
 // false if the deadline came first.
-func (s *Set) skipUnmatched(deadline time.Time) bool {
-	for len(s.toSkip) > 0 || s.catching.round != nil {
-		if len(s.toSkip) == 0 {
-			s.toSkip = append(s.toSkip, s.catching.nextInRound())
+func (cu *catchUp) skipUnmatched(deadline time.Time) bool {
+	for len(cu.toSkip) > 0 || cu.members.round != nil {
+		if len(cu.toSkip) == 0 {
+			cu.toSkip = append(cu.toSkip, cu.members.nextInRound())
 		}
-		last := len(s.toSkip) - 1
-		if m := s.toSkip[last]; m.state == stateCatchUp && !s.skipContained(m, deadline) {
+		last := len(cu.toSkip) - 1
+		if m := cu.toSkip[last]; m.state == stateCatchUp && !m.skipContained(deadline) {
 			return false
 		}
-		s.toSkip[last] = nil
-		s.toSkip = s.toSkip[:last]
-		if !s.lp.Now().Before(deadline) {
-			return len(s.toSkip) == 0 && s.catching.round == nil
+		cu.toSkip[last] = nil
+		cu.toSkip = cu.toSkip[:last]
+		if !cu.lp.Now().Before(deadline) {
+			return len(cu.toSkip) == 0 && cu.members.round == nil
 		}
 	}
 	return true
 }
 
-func (s *Set) skipContained(m *Member, deadline time.Time) (done bool) {
-	defer s.seeker.reset()
+func (m *Member) skipContained(deadline time.Time) (done bool) {
+	s := m.set
+	defer s.catchUp.seeker.reset()
 	defer func() {
 		if r := recover(); r != nil {
 			s.lp.CountPanic(r)
@@ -56,7 +56,7 @@ func (s *Set) skipContained(m *Member, deadline time.Time) (done bool) {
 	if m.cursorSub() != nil { // nothing is shed for it
 		return m.skipUnmatched(deadline)
 	}
-	if m.selfPaced && m.behind() && m.stalled() {
+	if m.selfPaced && m.behind() && m.set.slow.stalled(m) {
 		return m.queueStalled(deadline)
 	}
 	return m.skipUnmatched(deadline) && (!m.selfPaced || m.lookAhead(deadline))
@@ -65,8 +65,8 @@ func (s *Set) skipContained(m *Member, deadline time.Time) (done bool) {
 // skim moves the cursor to the first entry that is owed, and reports whether it
 // got there before the deadline.
 func (m *Member) skipUnmatched(deadline time.Time) bool {
-	edge := m.set.cursor
-	k := m.set.seek(false, m.subs...)
+	edge := m.set.matcher.cursor
+	k := m.set.catchUp.seeker.begin(false, m.subs...)
 	for m.cursor < edge {
 		e, err := m.set.log.At(m.cursor)
 		if err != nil {

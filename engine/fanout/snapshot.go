@@ -38,19 +38,62 @@ type pageKey struct {
 	coding   uint16
 }
 
-// pages holds a loop's latest pages. A member needs none of them: it keeps only its
-// place in the snapshot, so a stalled one costs little.
-type pages struct {
-	byKey  map[pageKey]*page
-	bytes  int
-	expiry loop.Timer
+// snapshots holds the mirrors of one loop's members, and caches the pages of snapshots that
+// were sent recently, so that equal mirrors share the work of building them. Owned by the loop.
+//
+// Invariants:
+//
+//   - mirrors has an entry for exactly the members whose Member.mirror is not mirrorNone.
+//   - The cache may be cleared at any time. A member keeps only its place in the snapshot, so
+//     one that stops reading costs little memory.
+type snapshots struct {
+	// Immutable after construction.
+	lp *loop.Loop
+	// pageBytes is the size at which a page ends. A member's events wait behind one page at
+	// most, and compressing a page takes about half a turn (FANOUT-2).
+	pageBytes int
+
+	mirrors     map[*Member]*Mirror
+	pages       map[pageKey]*page
+	cachedBytes int        // of pages
+	expiry      loop.Timer // clears pages
 }
 
-func (t *pages) clear() { t.byKey, t.bytes = nil, 0 }
+func (sn *snapshots) init(lp *loop.Loop, limits Limits) {
+	sn.lp = lp
+	sn.pageBytes = min(limits.WindowBytes, unitBytes)
+	sn.mirrors = map[*Member]*Mirror{}
+	sn.expiry.Fire = sn.clearPages
+}
 
-// pageBytes ends a page. A member's events wait behind one page at most, and
-// compressing it takes about half a turn (FANOUT-2).
-func (s *Set) pageBytes() int { return min(s.limits.WindowBytes, unitBytes) }
+// setMirror makes mi the mirror of m, in the given state.
+func (sn *snapshots) setMirror(m *Member, mi *Mirror, state mirrorState) {
+	sn.mirrors[m], m.mirror = mi, state
+}
+
+// forgetMirror removes the mirror of m, if it has one.
+func (sn *snapshots) forgetMirror(m *Member) {
+	if m.mirror != mirrorNone {
+		delete(sn.mirrors, m)
+		m.mirror = mirrorNone
+	}
+}
+
+func (sn *snapshots) clearPages() { sn.pages, sn.cachedBytes = nil, 0 }
+
+// cache keeps a page that has just been built. If the cache is full, it is cleared first.
+func (sn *snapshots) cache(key pageKey, p *page) {
+	size := pageOverhead + len(key.selector) + cap(p.batch.bytes)
+	if sn.cachedBytes+size > keptPageBytes {
+		sn.clearPages()
+	}
+	if sn.pages == nil {
+		sn.pages = make(map[pageKey]*page)
+		sn.lp.Schedule(&sn.expiry, sn.lp.Now().Add(keptPageTime))
+	}
+	sn.pages[key] = p
+	sn.cachedBytes += size
+}
 
 // sendPage sends the next page of the mirror's snapshot.
 func (m *Member) sendPage(mi *Mirror) {
@@ -60,7 +103,7 @@ func (m *Member) sendPage(mi *Mirror) {
 		mi.Snapshot, mi.at = mi.Snapshot[1:], 0
 	}
 	if p.size > 0 {
-		m.set.count(p.batch)
+		m.set.stats.countWrite(p.batch)
 		m.out.writeBatch(p.batch)
 	}
 }
@@ -68,9 +111,9 @@ func (m *Member) sendPage(mi *Mirror) {
 // pageOf returns the mirror's next page. It is built for its first reader, and again
 // when it has had enough readers to pay for compression.
 func (m *Member) pageOf(mi *Mirror) *page {
-	s, t := m.set, &m.set.pages
+	s := m.set
 	key := pageKey{mi.Snapshot[0], mi.at, mi.Selector.Canonical(), mi.Form, m.out.coding}
-	p := t.byKey[key]
+	p := s.snapshots.pages[key]
 	if p == nil {
 		p = new(page)
 	}
@@ -80,37 +123,35 @@ func (m *Member) pageOf(mi *Mirror) *page {
 		return p
 	}
 	p.compressed = compress
-	p.build(s, mi, m.coding())
-	size := pageOverhead + len(key.selector) + cap(p.batch.bytes)
-	if t.bytes+size > keptPageBytes {
-		t.clear()
-	}
-	if t.byKey == nil {
-		t.byKey = make(map[pageKey]*page)
-		s.lp.Schedule(&t.expiry, s.lp.Now().Add(keptPageTime))
-	}
-	t.byKey[key] = p
-	t.bytes += size
+	p.build(&s.catchUp.seeker, mi, s.snapshots.pageBytes)
+	p.encode(&s.compressor, m.coding())
+	s.snapshots.cache(key, p)
 	return p
 }
 
 // build fills the page until it is full or has taken a step's work. It may stay empty.
-func (p *page) build(s *Set, mi *Mirror, c *Coding) {
-	b, k := new(Batch), s.seek(true, &mi.reader)
+func (p *page) build(k *seeker, mi *Mirror, pageBytes int) {
+	b := new(Batch)
+	k.begin(true, &mi.reader)
 	p.next = mi.at
-	for p.next < len(mi.Snapshot[0].Entries) && len(b.bytes) < s.pageBytes() && !k.spent() {
-		p.next = k.readSnapshot(b, mi, p.next)
+	for p.next < len(mi.Snapshot[0].Entries) && len(b.bytes) < pageBytes && !k.spent() {
+		p.next = k.readSnapshot(b, mi, p.next, pageBytes)
 	}
 	p.batch, p.size = b, len(b.bytes)
+}
+
+// encode converts a page that has just been built to the coding c, which may be nil.
+func (p *page) encode(z *compressor, c *Coding) {
 	if c.encodes(p.compressed) {
+		plain := p.batch
 		p.batch = new(Batch)
-		s.encode(p.batch, b, c, p.compressed)
+		z.encode(p.batch, plain, c, p.compressed)
 	}
 }
 
 // readSnapshot appends the mirror's frames to b, from the entry at from until its block
 // ends or the page is full. It returns the entry to go on with.
-func (k *seeker) readSnapshot(b *Batch, mi *Mirror, from int) (next int) {
+func (k *seeker) readSnapshot(b *Batch, mi *Mirror, from, pageBytes int) (next int) {
 	snapshot := mi.Snapshot[0]
 	base := from - from%stream.BlockEntries
 	next = min(base+stream.BlockEntries, len(snapshot.Entries))
@@ -128,14 +169,14 @@ func (k *seeker) readSnapshot(b *Batch, mi *Mirror, from int) (next int) {
 	rejected := 0
 	for _, offset := range k.offsets {
 		e := entries[offset]
-		k.set.stats.Tested++
+		k.tested++
 		if !mi.Selector.Match(e.Event) {
 			rejected++
 			continue
 		}
 		bytes := e.AppendFrame(b.bytes, mi.Form)
 		b.appendOwn(bytes, Record{entry: e, size: uint32(len(bytes) - len(b.bytes))})
-		if len(b.bytes) >= k.set.pageBytes() {
+		if len(b.bytes) >= pageBytes {
 			next = base + int(offset) + 1
 			break
 		}

@@ -1,11 +1,40 @@
 package fanout
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+)
 
 // stallChecks is how many checks in a row must find that a socket has taken
 // nothing. Counting checks instead of time means that a pause of the relay's
 // own process makes no reader look stalled.
 const stallChecks = 5
+
+// slowConsumers watches the members whose sockets are full, to tell one that reads slowly
+// from one that has stopped reading (is stalled). What happens to each kind is in
+// slow_queue.go and slow_selfpaced.go. Owned by the loop.
+//
+// Invariants:
+//
+//   - Unless stallAfter is 0, every member that lags or is self-paced is in watched. The first
+//     check after it has caught up removes it.
+//   - checkTimer is scheduled while watched is not empty.
+//   - The queues in lags are empty, and no member refers to them.
+type slowConsumers struct {
+	// Immutable after construction.
+	lp         *loop.Loop
+	stallAfter time.Duration // Limits.StallAfter
+
+	watched    memberList[progress]
+	checkTimer loop.Timer
+	lags       []*lag // free list
+}
+
+func (sl *slowConsumers) init(lp *loop.Loop, limits Limits) {
+	sl.lp, sl.stallAfter = lp, limits.StallAfter
+	sl.checkTimer.Fire = sl.planChecks
+}
 
 // progress is what the last check saw of a lagging member's socket.
 type progress struct {
@@ -16,80 +45,86 @@ type progress struct {
 }
 
 // stalled reports whether the socket has taken nothing for Limits.StallAfter.
-func (m *Member) stalled() bool {
-	if m.set.limits.StallAfter == 0 {
+func (sl *slowConsumers) stalled(m *Member) bool {
+	if sl.stallAfter == 0 {
 		return true
 	}
-	p := m.set.watched.get(m)
+	p := sl.watched.get(m)
 	return p.idle >= stallChecks && p.taken == m.out.taken
 }
 
 // watch starts checking the progress of a member that lags.
-func (m *Member) watch() {
-	s := m.set
-	if m.watched || s.limits.StallAfter == 0 {
+func (sl *slowConsumers) watch(m *Member) {
+	if m.watched || sl.stallAfter == 0 {
 		return
 	}
 	m.watched = true
-	s.watched.put(m, progress{taken: -1}) // the first check may come at once
-	if !s.checkTimer.Scheduled() {
-		s.scheduleChecks()
+	sl.watched.put(m, progress{taken: -1}) // the first check may come at once
+	if !sl.checkTimer.Scheduled() {
+		sl.scheduleChecks()
 	}
 }
 
-func (m *Member) unwatch() {
+func (sl *slowConsumers) unwatch(m *Member) {
 	m.watched = false
-	m.set.watched.remove(m)
+	sl.watched.remove(m)
 }
 
-func (s *Set) scheduleChecks() {
-	s.lp.Schedule(&s.checkTimer, s.lp.Now().Add(s.limits.StallAfter/stallChecks))
+func (sl *slowConsumers) scheduleChecks() {
+	sl.lp.Schedule(&sl.checkTimer, sl.lp.Now().Add(sl.stallAfter/stallChecks))
 }
 
 // planChecks begins a round of checks, unless the last one is still running.
-func (s *Set) planChecks() {
-	s.watched.beginRound()
-	if s.watched.len() > 0 {
-		s.scheduleChecks()
+func (sl *slowConsumers) planChecks() {
+	sl.watched.beginRound()
+	if sl.watched.len() > 0 {
+		sl.scheduleChecks()
 	}
 }
 
 // runChecks processes the round. It returns false when the deadline came first.
-func (s *Set) runChecks(deadline time.Time) bool {
-	for m := s.watched.nextInRound(); m != nil; m = s.watched.nextInRound() {
+func (sl *slowConsumers) runChecks(deadline time.Time) bool {
+	for m := sl.watched.nextInRound(); m != nil; m = sl.watched.nextInRound() {
 		if m.watched {
-			s.lp.Contain(m.check)
+			sl.lp.Contain(m.check)
 		}
-		if !s.lp.Now().Before(deadline) {
-			return s.watched.round == nil
+		if !sl.lp.Now().Before(deadline) {
+			return sl.watched.round == nil
 		}
 	}
 	return true
 }
 
-// check records whether the peer has taken anything. The kernel reports room,
-// and even accepts writes, only in large steps, which may take a slow reader
-// longer than StallAfter. So it tries a write, and asks what is acknowledged.
-func (m *Member) check() {
-	s := m.set
-	if m.behind() {
-		m.Writable()
-	}
-	if !m.watched || (!m.behind() && !m.selfPaced) {
-		m.unwatch()
-		return
-	}
-	p := s.watched.get(m)
+// recordProgress notes whether the peer of m has read anything since the last check. It
+// reports whether this is the check at which m becomes stalled.
+func (sl *slowConsumers) recordProgress(m *Member) (justStalled bool) {
+	p := sl.watched.get(m)
 	p.idle++
 	unacked := m.unackedBytes()
 	if p.taken != m.out.taken || unacked < p.unacked || !m.behind() {
 		p.taken, p.idle = m.out.taken, 0
 	}
 	p.unacked = unacked
-	s.watched.put(m, p)
-	// Skimming applies the limits. Later rounds follow as the log advances.
-	if m.selfPaced && p.idle == stallChecks {
-		s.toSkip = append(s.toSkip, m)
+	sl.watched.put(m, p)
+	return p.idle == stallChecks
+}
+
+// check finds out whether the peer is still reading. The kernel reports free space, and even
+// accepts writes, only in large steps, and a slow consumer may need longer than StallAfter
+// for one step. So check tries a write, and also asks how much the peer has acknowledged.
+func (m *Member) check() {
+	s := m.set
+	if m.behind() {
+		m.Writable()
+	}
+	if !m.watched || (!m.behind() && !m.selfPaced) {
+		s.slow.unwatch(m)
+		return
+	}
+	// A self-paced member gets no batches, so enqueue never applies the limits to it.
+	// skipUnmatched does that: once now, and again whenever the log has advanced.
+	if s.slow.recordProgress(m) && m.selfPaced {
+		s.catchUp.skipSoon(m)
 	}
 }
 

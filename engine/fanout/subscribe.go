@@ -12,7 +12,7 @@ func (m *Member) Subscribe(sub *Sub, plan Plan, ack []byte) {
 	if m.state == stateEnded {
 		return
 	}
-	h := m.set.activate()
+	h := m.set.matcher.activate()
 	m.beginChange(h)
 	m.drop(sub.ID, h)
 	sub.from, sub.until = h, never
@@ -30,7 +30,7 @@ func (m *Member) Subscribe(sub *Sub, plan Plan, ack []byte) {
 	if m.finite {
 		sub.until = h
 	}
-	m.meter()
+	m.set.memory.meter(m)
 	m.proceed()
 }
 
@@ -61,12 +61,12 @@ func (m *Member) beginChange(h stream.Pos) {
 	case stateIdle:
 		m.cursor = h
 	case stateLive:
-		from := m.set.undeliveredFrom(m, h)
+		from := m.set.matcher.undeliveredFrom(m, h)
 		m.leaveGroup(nil)
 		m.cursor = from
 	}
 	m.state, m.selfPaced = stateCatchUp, false
-	m.set.catching.put(m, struct{}{})
+	m.set.catchUp.members.put(m, struct{}{})
 }
 
 func (m *Member) has(id string) bool {

@@ -15,48 +15,48 @@ type overflow struct {
 
 // mayOverflow reports whether the entry that is being matched may go into a full batch for sub
 // without stopping the matching.
-func (s *Set) mayOverflow(sub *Sub) bool {
-	waits := s.step.noisy || s.PublishersWait
-	return waits && !sub.mirrors && s.overflow.records < maxOverflow
+func (sc *scheduler) mayOverflow(sub *Sub, step *step) bool {
+	waits := step.noisy || step.publishersWait
+	return waits && !sub.mirrors && sc.overflow.records < maxOverflow
 }
 
 // scheduleOverflow is schedule for an entry that has taken p to BatchBytes or beyond.
-func (s *Set) scheduleOverflow(p *unsentBatch, e *stream.Entry, sub *Sub) {
+func (sc *scheduler) scheduleOverflow(p *unsentBatch, e *stream.Entry, noisy bool) {
 	p.overflow++
-	s.overflow.records++
-	if s.step.noisy { // only the flood waits
-		s.scheduleNoisy(p, e)
+	sc.overflow.records++
+	if noisy { // only the flood waits
+		sc.scheduleNoisy(p, e)
 		return
 	}
 	if !p.large {
 		p.large = true
-		s.overflow.batches++
+		sc.overflow.batches++
 	}
 	if e.Awaited {
-		s.makeDue(p, rankAwaited, e.Pos())
+		sc.makeDue(p, rankAwaited, e.Pos())
 	} else {
-		s.makeDue(p, rankUrgent, e.Pos())
+		sc.makeDue(p, rankUrgent, e.Pos())
 	}
 }
 
 // endOverflow stops counting a pending that is written or dropped.
-func (s *Set) endOverflow(p *unsentBatch) {
-	s.overflow.records -= p.overflow
+func (sc *scheduler) endOverflow(p *unsentBatch) {
+	sc.overflow.records -= p.overflow
 	if p.large {
-		s.overflow.batches--
+		sc.overflow.batches--
 	}
 }
 
 // splitPiece leaves an open pending about BatchBytes of its records, and returns the others.
 // A small rest would not be worth a write of its own. The records of one entry stay together,
 // because a member resumes at an entry.
-func (s *Set) splitPiece(p *unsentBatch) (remainder []Record) {
+func (sc *scheduler) splitPiece(p *unsentBatch) (remainder []Record) {
 	inline := len(p.recs) <= len(p.few) // that memory is recycled with p
-	if p.overflow == 0 || p.size < 2*s.limits.BatchBytes || inline {
+	if p.overflow == 0 || p.size < 2*sc.limits.BatchBytes || inline {
 		return nil
 	}
 	var n, size int
-	for n < len(p.recs) && (size < s.limits.BatchBytes || p.recs[n].entry == p.recs[n-1].entry) {
+	for n < len(p.recs) && (size < sc.limits.BatchBytes || p.recs[n].entry == p.recs[n-1].entry) {
 		size += int(p.recs[n].size)
 		n++
 	}
@@ -67,8 +67,8 @@ func (s *Set) splitPiece(p *unsentBatch) (remainder []Record) {
 
 // openRemainder makes the records that splitPiece has taken from p, which is now sealed, the group's
 // open batch. That takes over the age and rank of p, and keeps the same publishers waiting.
-func (s *Set) openRemainder(p *unsentBatch, remainder []Record) {
-	g, next := p.group, s.newUnsent()
+func (sc *scheduler) openRemainder(p *unsentBatch, remainder []Record) {
+	g, next := p.group, sc.newUnsent()
 	next.group, next.rank = g, p.rank
 	next.first, next.firstBytes = p.first, p.firstBytes
 	next.cause, next.planned = p.cause, p.planned
@@ -80,9 +80,9 @@ func (s *Set) openRemainder(p *unsentBatch, remainder []Record) {
 		g.n++
 	}
 	g.open = next
-	s.unsent.insertAfter(p, next, byAge)
+	sc.unsent.insertAfter(p, next, byAge)
 	if p.noisyAt != 0 {
 		next.noisyAt = p.noisyAt
-		s.noisy.due.insertAfter(p, next, byNoisy)
+		sc.noisy.due.insertAfter(p, next, byNoisy)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
@@ -41,9 +42,9 @@ func (r *router) wake(mask *atomic.Uint64, urgent bool) {
 		return
 	}
 	for due := mask.Swap(0); due != 0; due &= due - 1 {
-		s := r.sets[bits.TrailingZeros64(due)]
-		if s.Active() && (urgent || !s.skipsWake()) {
-			s.lp.Ring()
+		t := &r.loops[bits.TrailingZeros64(due)]
+		if t.active.Load() && (urgent || !t.sleep.skipsWake(t.lp)) {
+			t.lp.Ring()
 		}
 	}
 }
@@ -59,7 +60,7 @@ const (
 type router struct {
 	// Immutable after construction.
 	log    *stream.Log
-	sets   []*Set
+	loops  []wakeTarget // in the order of their bits
 	all    uint64
 	blocks []atomic.Pointer[routeBlock] // a ring that covers the log's window
 
@@ -75,6 +76,13 @@ type router struct {
 	routed atomic.Uint64 // routes before this position are final
 	due    atomic.Uint64 // the sets to ring; updated before routed
 	urgent atomic.Uint64 // likewise, even if they doze
+}
+
+// wakeTarget is what a router needs to decide whether to wake one loop.
+type wakeTarget struct {
+	lp     *loop.Loop
+	active *atomic.Bool // matcher.active
+	sleep  *flushSleep
 }
 
 // routeBlock holds the routes of consecutive entries. Each is written once.
@@ -96,13 +104,14 @@ type route struct {
 func (t *route) AppendKeys(dst []uint64) []uint64 { return append(dst, t.keys[:t.count]...) }
 
 func newRouter(sets []*Set) *router {
-	r := &router{log: sets[0].log, sets: sets, byKey: map[uint64]uint64{}}
+	r := &router{log: sets[0].log, byKey: map[uint64]uint64{}}
 	entries, _ := r.log.Capacity()
 	r.blocks = make([]atomic.Pointer[routeBlock], entries/blockRoutes+2)
 	r.routed.Store(uint64(r.log.Next()))
 	for i, s := range sets {
-		s.router, s.bit = r, 1<<i
-		r.all |= s.bit
+		s.matcher.router, s.matcher.bit = r, 1<<i
+		r.all |= s.matcher.bit
+		r.loops = append(r.loops, wakeTarget{s.lp, &s.matcher.active, &s.scheduler.sleep})
 	}
 	return r
 }
@@ -196,22 +205,22 @@ func (r *router) findLocked(ev stream.Event, dst *route) {
 
 // announce tells the router that it was added to the index or removed from it.
 // Entries routed earlier did not see a new item, so the set reads them itself.
-func (s *Set) announce(it *IndexItem[groupSub], added bool) {
-	r := s.router
+func (mt *matcher) announce(it *IndexItem[groupSub], added bool) {
+	r := mt.router
 	if r == nil {
 		return
 	}
 	r.mu.Lock()
-	r.scanning &^= s.bit
-	if len(s.index.scan) > 0 {
-		r.scanning |= s.bit
+	r.scanning &^= mt.bit
+	if len(mt.index.scan) > 0 {
+		r.scanning |= mt.bit
 	}
 	for _, k := range it.keys {
-		if len(s.index.byKey[k]) > 0 {
-			r.byKey[k] |= s.bit
+		if len(mt.index.byKey[k]) > 0 {
+			r.byKey[k] |= mt.bit
 			continue
 		}
-		r.byKey[k] &^= s.bit
+		r.byKey[k] &^= mt.bit
 		if r.byKey[k] == 0 {
 			delete(r.byKey, k)
 		}
@@ -219,37 +228,37 @@ func (s *Set) announce(it *IndexItem[groupSub], added bool) {
 	routed := r.next()
 	r.mu.Unlock()
 	if added {
-		s.routedFrom = routed
-		if s.cursor < routed {
-			s.lp.Ring()
+		mt.routedFrom = routed
+		if mt.cursor < routed {
+			mt.lp.Ring()
 		}
 	}
 }
 
 // routesAt returns the block with the route of p, which must be below the log's
 // next position. It returns nil if the set has to look at the entry itself.
-func (s *Set) routesAt(p stream.Pos) *routeBlock {
-	if s.router == nil || p < s.routedFrom {
+func (mt *matcher) routesAt(p stream.Pos) *routeBlock {
+	if mt.router == nil || p < mt.routedFrom {
 		return nil
 	}
-	s.router.routeTo(p + 1)
-	return s.router.block(p)
+	mt.router.routeTo(p + 1)
+	return mt.router.block(p)
 }
 
 // skip returns the first position in [p, end) that a group may select, or else
 // end, and the size of the entries before it. It reads no routed entry, and
 // passes a block without a match in one step.
-func (s *Set) skip(p, end stream.Pos) (_ stream.Pos, bytes int64) {
-	for p < end && len(s.index.scan) == 0 {
-		b := s.routesAt(p)
+func (mt *matcher) skip(p, end stream.Pos) (_ stream.Pos, bytes int64) {
+	for p < end && len(mt.index.scan) == 0 {
+		b := mt.routesAt(p)
 		if b == nil {
 			break
 		}
-		from, stop := p, min(end, blockEnd(p), s.router.next())
-		if b.sets.Load()&s.bit == 0 {
+		from, stop := p, min(end, blockEnd(p), mt.router.next())
+		if b.sets.Load()&mt.bit == 0 {
 			p = stop
 		}
-		for p < stop && b.routes[p%blockRoutes].sets&s.bit == 0 {
+		for p < stop && b.routes[p%blockRoutes].sets&mt.bit == 0 {
 			p++
 		}
 		i := from % blockRoutes
@@ -263,18 +272,18 @@ func (s *Set) skip(p, end stream.Pos) (_ stream.Pos, bytes int64) {
 
 // undeliveredFrom returns the first position before h that a live member may still be
 // owed, or else h. A sleeping loop's cursor can be far behind that.
-func (s *Set) undeliveredFrom(m *Member, h stream.Pos) stream.Pos {
-	p, _ := s.skip(s.servedUpTo(m), h)
+func (mt *matcher) undeliveredFrom(m *Member, h stream.Pos) stream.Pos {
+	p, _ := mt.skip(mt.servedUpTo(m), h)
 	return p
 }
 
 // candidates looks e up in the index, with the router's keys where possible.
-func (s *Set) candidates(e *stream.Entry) []groupSub {
-	if len(s.index.byKey) > 0 {
+func (mt *matcher) candidates(e *stream.Entry) []groupSub {
+	if len(mt.index.byKey) > 0 {
 		i := e.Pos() % blockRoutes
-		if b := s.routesAt(e.Pos()); b != nil && b.routes[i].count <= routeKeys {
-			return s.index.Lookup(&b.routes[i])
+		if b := mt.routesAt(e.Pos()); b != nil && b.routes[i].count <= routeKeys {
+			return mt.index.Lookup(&b.routes[i])
 		}
 	}
-	return s.index.Lookup(e.Event)
+	return mt.index.Lookup(e.Event)
 }
