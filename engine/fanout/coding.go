@@ -122,3 +122,16 @@ func (o *Output) EndCoding() (crc, size uint32) {
 	o.tr, o.streams = s.Sink, false
 	return s.sum.CRC, s.sum.Size
 }
+
+// Compress says when output is compressed for the members that accept it.
+type Compress uint8
+
+// The compression policies.
+const (
+	CompressOff  Compress = iota // never; it is not negotiated either
+	CompressAuto                 // where enough members share the result
+	CompressOn                   // always
+)
+
+// String returns off, auto or on.
+func (c Compress) String() string { return [...]string{"off", "auto", "on"}[c] }

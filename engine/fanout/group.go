@@ -206,3 +206,25 @@ func (g *Group) compact() {
 }
 
 func (g *Group) empty() bool { return len(g.members) == g.holes }
+
+func (g *Group) hasRoom() bool { return !g.delays || len(g.members)-g.holes < delayedMembers }
+
+// leastRank returns the rank of the group's batch when its timer fires.
+func (g *Group) leastRank() rank {
+	if len(g.subs) == 1 && g.subs[0].mirrors {
+		return rankState
+	}
+	return rankRoutine
+}
+
+// unserved returns the records that the group of a live member counts, and that
+// the member has not got yet: those of the sealed batch and of the open one.
+func (m *Member) unserved() (sealed, open []Record) {
+	if p := m.group.sealed; p != nil && int(m.place) >= p.next {
+		sealed = recordsFrom(p.batch.recs, m.cursor)
+	}
+	if p := m.group.open; p != nil {
+		open = recordsFrom(p.recs, m.cursor)
+	}
+	return sealed, open
+}

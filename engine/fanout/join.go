@@ -2,53 +2,23 @@ package fanout
 
 import "slices"
 
-// addMember puts m into a group with the same subscriptions, and reports whether it had to
-// create one. Groups with equal keys form a circular list in which those with room come first,
-// so only the first one has to be tried.
-func (mt *matcher) addMember(m *Member) (created bool) {
-	mt.key = appendGroupKey(mt.key[:0], m)
-	g := mt.groups[string(mt.key)]
-	if g == nil || !g.hasRoom() {
-		g = mt.newGroup(m)
-		created = true
-	}
-	for i, sub := range m.subs { // share equal selectors
-		sub.Selector = g.subs[i].Selector
-	}
-	m.group = g
-	m.place = int32(len(g.members))
-	m.start = mt.cursor
-	m.former = nil
-	m.forgetPlace()
-	g.members = append(g.members, m)
-	if !g.hasRoom() {
-		mt.groups[g.key] = g.next
-	}
-	return created
-}
-
-// newGroup adds an empty group for the subscriptions of m, whose key is s.key.
-func (mt *matcher) newGroup(m *Member) *Group {
-	g := &Group{key: string(mt.key), coding: m.coding(), subs: slices.Clone(m.subs)}
-	for i, sub := range g.subs {
-		g.track = g.track || sub.Track
-		g.trailer = g.trailer || (sub.Cursor != nil && sub.Cursor.Trailer != 0)
-		g.delays = g.delays || sub.DelayMillis > 0
-		g.indexed = append(g.indexed, mt.index.Add(groupSub{g, uint16(i)}, sub.Selector.Candidates()))
-		mt.announce(g.indexed[i], true)
-	}
-	mt.groupCount++
-	mt.linkFirst(g)
-	return g
-}
-
-func (g *Group) hasRoom() bool { return !g.delays || len(g.members)-g.holes < delayedMembers }
-
 // join makes m a live member. Its cursor must equal the matcher's.
 func (s *Set) join(m *Member) {
 	if s.matcher.addMember(m) {
 		s.scheduler.countDelays(m.group, 1)
 	}
+}
+
+// leaveGroup removes a live member from its group and copies the group's
+// positions. undo lists records of a batch that it will not receive.
+func (m *Member) leaveGroup(undo []Record) {
+	l := &formerGroup{subs: m.subs}
+	if m.group.track {
+		l.before = m.base
+		m.foldPositions(undo)
+	}
+	m.former = l
+	m.set.leave(m)
 }
 
 // leave takes m out of its group, and drops the group if m was its last member.
@@ -57,27 +27,6 @@ func (s *Set) leave(m *Member) {
 	s.matcher.removeMember(m)
 	if g.empty() && g.sealed == nil {
 		s.dropGroup(g)
-	}
-}
-
-// removeMember takes m out of its group. A group that was full moves to the front of its
-// list, where the next member to join finds it.
-func (mt *matcher) removeMember(m *Member) {
-	g := m.group
-	if !g.hasRoom() {
-		mt.unlink(g)
-		mt.linkFirst(g)
-	}
-	g.leave(m)
-}
-
-// removeGroup removes g and its subscriptions from the index.
-func (mt *matcher) removeGroup(g *Group) {
-	mt.groupCount--
-	mt.unlink(g)
-	for _, it := range g.indexed {
-		mt.index.Remove(it)
-		mt.announce(it, false)
 	}
 }
 
@@ -93,30 +42,77 @@ func (s *Set) dropGroup(g *Group) {
 	s.matcher.removeGroup(g)
 }
 
-func (mt *matcher) linkFirst(g *Group) {
-	g.prev, g.next = g, g
-	if first := mt.groups[g.key]; first != nil {
-		g.prev, g.next = first.prev, first
-		g.prev.next, first.prev = g, g
+// detach ends the member but keeps its output and queue. undo lists records
+// that its group counts as served but the member will not receive.
+func (m *Member) detach(undo []Record) {
+	if m.state == stateEnded {
+		return
 	}
-	mt.groups[g.key] = g
+	if m.state == stateLive {
+		m.leaveGroup(undo)
+	}
+	m.state = stateEnded
+	m.set.catchUp.members.remove(m)
+	m.set.slow.unwatch(m)
+	m.set.snapshots.forgetMirror(m)
+	// Pending replies are still sent: now, or by upToDate once the queue is empty.
+	if m.records() == 0 {
+		m.sendReplies(never)
+	}
+	m.tasks, m.replays = nil, false
+	m.set.memory.meter(m)
+	m.set.members--
+	m.set.deactivateIfEmpty()
 }
 
-func (mt *matcher) unlink(g *Group) {
-	g.prev.next, g.next.prev = g.next, g.prev
-	if g.next == g {
-		delete(mt.groups, g.key)
-	} else if mt.groups[g.key] == g {
-		mt.groups[g.key] = g.next
+// deactivateIfEmpty stops following the log once the last member has ended.
+func (s *Set) deactivateIfEmpty() {
+	if s.members == 0 {
+		s.matcher.deactivate()
 	}
 }
 
-func (mt *matcher) allGroups() (all []*Group) {
-	for _, first := range mt.groups {
-		all = append(all, first)
-		for g := first.next; g != first; g = g.next {
-			all = append(all, g)
+// cut ends m for reason c and tells its owner.
+func (s *Set) disconnect(m *Member, c DisconnectReason) { s.disconnectUndoing(m, c, nil) }
+
+func (s *Set) disconnectUndoing(m *Member, c DisconnectReason, undo []Record) {
+	if m.state == stateEnded {
+		return
+	}
+	s.stats.Cut++
+	if m.replies != nil {
+		m.replies.list = nil // they would imply that the dropped events were sent
+	}
+	m.detach(undo)
+	s.lp.Contain(func() { m.owner.Cut(c) })
+	m.replies, m.lag = nil, nil
+}
+
+// endOnPanic, when deferred, recovers from a panic and ends g.
+func (s *Set) endOnPanic(g *Group) {
+	if r := recover(); r != nil {
+		s.lp.CountPanic(r)
+		s.endGroup(g, DisconnectPanic)
+	}
+}
+
+// endGroup cuts all members of g.
+func (s *Set) endGroup(g *Group, c DisconnectReason) {
+	for _, m := range slices.Clone(g.members) {
+		if m != nil {
+			s.disconnect(m, c)
 		}
 	}
-	return all
+}
+
+// overrun ends all live members because the log has overtaken the loop's
+// cursor. Callers of Append must prevent this.
+func (s *Set) overrun() {
+	// Move the cursor first: ending the last member deactivates the set, which
+	// must not appear to be behind afterwards.
+	s.matcher.skipToEnd()
+	for _, g := range s.matcher.allGroups() {
+		s.endGroup(g, DisconnectOverrun)
+	}
+	s.catchUp.releaseWaiting()
 }

@@ -158,3 +158,22 @@ func (m *Member) popReply() []byte {
 	}
 	return frame
 }
+
+// held reports whether all that a live member is owed waits for a timer.
+func (m *Member) held() bool {
+	sealed, _ := m.unserved()
+	return len(sealed) == 0 && m.group.open != nil && m.group.open.rank == rankHeld
+}
+
+// sendHeld sends a member what its group holds back. The others go on waiting.
+func (m *Member) sendHeld() {
+	g := m.group
+	defer m.set.endOnPanic(g)
+	_, open := m.unserved()
+	recs := slices.DeleteFunc(slices.Clone(open), withdrawn)
+	if r, ok := g.trailerOf(recs); ok {
+		recs = append(recs, r)
+	}
+	m.cursor = m.set.matcher.cursor
+	m.set.deliverAlone(m, recs)
+}

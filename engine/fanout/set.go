@@ -158,57 +158,30 @@ func (s *Set) Members() int { return s.members }
 // Groups returns how many groups of live members the set has. Loop only.
 func (s *Set) Groups() int { return s.matcher.groupCount }
 
-// activate makes the loop follow the log and returns the position from which a
-// subscription registered now is live. The order matters: an append that is not
-// in the replay sees the flag and rings.
-func (mt *matcher) activate() stream.Pos {
-	if mt.active.Load() {
-		return mt.log.Next()
-	}
-	mt.active.Store(true)
-	next := mt.log.Next()
-	mt.passed.Store(mt.log.TotalBytes())
-	mt.setCursor(next)
-	return next
-}
-
-// deactivateIfEmpty stops following the log once the last member has ended.
-func (s *Set) deactivateIfEmpty() {
-	if s.members == 0 {
-		s.matcher.deactivate()
-	}
-}
-
-func (mt *matcher) setCursor(p stream.Pos) {
-	mt.cursor = p
-	mt.reached.Store(uint64(p))
-}
-
-// unpark lets the members that waited for the cursor go on.
-func (cu *catchUp) releaseWaiting() {
-	if len(cu.released.in) == 0 { // without a copy, however many wait
-		cu.released.in, cu.waiting = cu.waiting, cu.released.in
-	}
-	cu.released.in = append(cu.released.in, cu.waiting...)
-	clear(cu.waiting)
-	cu.waiting = cu.waiting[:0]
-}
-
-// resume continues unparked members. It returns false when the deadline came first.
-func (cu *catchUp) resume(deadline time.Time) bool {
-	for n := 1; cu.released.len() > 0; n++ {
-		m := cu.released.pop()
-		m.waiting = false
-		m.proceed()
-		if n%cu.lookWrites == 0 && cu.released.len() > 0 && !cu.lp.Now().Before(deadline) {
-			return false
-		}
-	}
-	return true
-}
-
 func (s *Set) notifyProgress() {
 	if s.OnProgress != nil {
 		s.OnProgress()
 	}
+}
+
+func (s *Stats) countWrite(b *Batch) {
+	s.Writes++
+	s.SavedBytes += int64(b.saved)
+	s.Deliveries += int64(len(b.recs) - b.trailers)
+	s.Bytes += int64(len(b.bytes))
+}
+
+// BehindFrom returns how far the set had matched when it fell behind. Publishers should wait
+// until it has caught up, and OnProgress is called then. ok is false if it is not behind.
+// Any goroutine.
+func (s *Set) BehindFrom() (p stream.Pos, ok bool) {
+	p = stream.Pos(s.scheduler.behind.from.Load())
+	return p, p != 0
+}
+
+// NoisyFrom returns the position of the first entry of a flood whose batch is due but not
+// written. ok is false if there is none. OnProgress is called when it moves. Any goroutine.
+func (s *Set) NoisyFrom() (p stream.Pos, ok bool) {
+	p = stream.Pos(s.scheduler.noisy.from.Load())
+	return p, p != 0
 }

@@ -135,3 +135,19 @@ func (m *Member) unackedBytes() int {
 	}
 	return 0
 }
+
+func (sl *slowConsumers) newLag() *lag {
+	if l := popSpare(&sl.lags); l != nil {
+		return l
+	}
+	return new(lag)
+}
+
+// freeLag recycles an empty, unreferenced queue. The queue of an ended member
+// is left to the garbage collector.
+func (sl *slowConsumers) freeLag(l *lag) {
+	*l = lag{} // a map does not shrink
+	if len(sl.lags) < spareLags {
+		sl.lags = append(sl.lags, l)
+	}
+}

@@ -217,3 +217,26 @@ func (q *fifo[T]) pop() (v T) {
 	q.at++
 	return v
 }
+
+// unpark lets the members that waited for the cursor go on.
+func (cu *catchUp) releaseWaiting() {
+	if len(cu.released.in) == 0 { // without a copy, however many wait
+		cu.released.in, cu.waiting = cu.waiting, cu.released.in
+	}
+	cu.released.in = append(cu.released.in, cu.waiting...)
+	clear(cu.waiting)
+	cu.waiting = cu.waiting[:0]
+}
+
+// resume continues unparked members. It returns false when the deadline came first.
+func (cu *catchUp) resume(deadline time.Time) bool {
+	for n := 1; cu.released.len() > 0; n++ {
+		m := cu.released.pop()
+		m.waiting = false
+		m.proceed()
+		if n%cu.lookWrites == 0 && cu.released.len() > 0 && !cu.lp.Now().Before(deadline) {
+			return false
+		}
+	}
+	return true
+}

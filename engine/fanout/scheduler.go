@@ -1,7 +1,6 @@
 package fanout
 
 import (
-	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
@@ -107,14 +106,6 @@ func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *s
 // batches would stop the matching of events until the whole burst is written.
 func (sc *scheduler) mirrorBatchBytes() int64 { return sc.limits.SoftBytes * 3 / 4 }
 
-// leastRank returns the rank of the group's batch when its timer fires.
-func (g *Group) leastRank() rank {
-	if len(g.subs) == 1 && g.subs[0].mirrors {
-		return rankState
-	}
-	return rankRoutine
-}
-
 // hold sets the timer of p for an entry, unless it fires earlier anyway.
 // Of the groups that one step of matching holds, each waits less than the one
 // before, in proportion to its members. They stay out of step from then on.
@@ -184,29 +175,37 @@ func (sc *scheduler) blocked(matched logOffset) bool {
 	return sc.full > 0 || (sc.unsent.head != nil && sc.older(sc.unsent.head, matched, blockShare))
 }
 
-// held reports whether all that a live member is owed waits for a timer.
-func (m *Member) held() bool {
-	sealed, _ := m.unserved()
-	return len(sealed) == 0 && m.group.open != nil && m.group.open.rank == rankHeld
-}
-
-// sendHeld sends a member what its group holds back. The others go on waiting.
-func (m *Member) sendHeld() {
-	g := m.group
-	defer m.set.endOnPanic(g)
-	_, open := m.unserved()
-	recs := slices.DeleteFunc(slices.Clone(open), withdrawn)
-	if r, ok := g.trailerOf(recs); ok {
-		recs = append(recs, r)
-	}
-	m.cursor = m.set.matcher.cursor
-	m.set.deliverAlone(m, recs)
-}
-
 // queueOpen is called when the sealed batch of g has been written. If the group's open batch
 // became due meanwhile, it now takes its place in the due lists.
 func (sc *scheduler) queueOpen(g *Group) {
 	if p := g.open; p != nil && p.rank != rankHeld {
 		sc.due[p.rank].push(p, byTurn)
 	}
+}
+
+// nextDue returns the first batch of the highest rank, or the oldest among the first
+// of each rank. It returns nil if none is due.
+func (sc *scheduler) nextDue(oldest bool, matched logOffset) (next *unsentBatch) {
+	lowest := sc.lowestDue(matched)
+	for r := rankAwaited; r >= lowest; r-- {
+		if p := sc.due[r].head; p != nil && (next == nil || (oldest && p.first < next.first)) {
+			next = p
+		}
+	}
+	return next
+}
+
+func (sc *scheduler) dueCount(matched logOffset) (n int) {
+	for r := sc.lowestDue(matched); r < ranks; r++ {
+		n += sc.due[r].count
+	}
+	return n
+}
+
+// lowestDue leaves out routine batches during a rest, unless matching waits for them.
+func (sc *scheduler) lowestDue(matched logOffset) rank {
+	if sc.pause.Scheduled() && !sc.blocked(matched) {
+		return rankUrgent
+	}
+	return rankState
 }

@@ -1,0 +1,158 @@
+package fanout
+
+// enqueue queues the records of a batch for a lagging member. The limits apply
+// when QueuedBytes exceeds them before a record is added, so an idle consumer
+// always accepts one item of any size (R420, R422).
+func (m *Member) enqueue(b *Batch) {
+	m.setLagging(true)
+	if m.lag == nil {
+		m.lag = m.set.slow.newLag()
+	}
+	lim := &m.set.limits
+	m.set.slow.watch(m)
+	if m.mirror >= mirrorFollows {
+		if b = m.queueable(b); len(b.recs) == 0 {
+			return
+		}
+	}
+	after := m.QueuedBytes() + int64(b.size)
+	keeps := after > min(lim.SoftBytes, lim.HardBytes) && m.cursorSub() != nil
+	sheds := after > lim.SoftBytes && !keeps && m.set.slow.stalled(m)
+	if after <= lim.HardBytes && !sheds && len(m.lag.dropped) == 0 {
+		b.recsHeld = true
+		m.lag.queue.push(b.recs, int64(b.size), b.keep())
+		return
+	}
+	for i := range b.recs {
+		r := &b.recs[i]
+		switch q := m.QueuedBytes(); {
+		case q > lim.HardBytes && lim.StallAfter == 0 && !keeps:
+			m.set.disconnectUndoing(m, DisconnectHardLimit, b.recs[i:])
+			return
+		case q > lim.HardBytes && !r.trailer && (i == 0 || r.entry != b.recs[i-1].entry):
+			m.switchToLog(b.recs[i:]) // a cursor cannot stand between two copies of an entry
+			return
+		case q > lim.SoftBytes && sheds && r.entry.Droppable:
+			m.shedRecord(r)
+		default:
+			b.recsHeld = true
+			m.push(b.recs[i : i+1])
+		}
+	}
+}
+
+// push queues one record. If earlier entries were shed, its prev is wrong for
+// this member, so a corrected copy is queued.
+func (m *Member) push(one []Record) {
+	r := &one[0]
+	if at, ok := m.lag.dropped[r.key()]; ok {
+		delete(m.lag.dropped, r.key())
+		if r.prev.pos == at.last {
+			fixed := *r
+			fixed.prev = at.prev
+			one = []Record{fixed}
+		}
+	}
+	m.lag.queue.push(one, int64(r.size), nil)
+}
+
+func (m *Member) shedRecord(r *Record) {
+	l := m.lag
+	m.countShed(1)
+	if !m.subs[r.sub].Track || !r.entry.Sequenced {
+		return
+	}
+	k := r.key()
+	at, ok := l.dropped[k]
+	if !ok && len(l.dropped) >= maxPositions {
+		return
+	}
+	if !ok || at.last != r.prev.pos {
+		at.prev = r.prev
+	}
+	at.last = r.entry.Pos()
+	if l.dropped == nil {
+		l.dropped = make(map[groupPosKey]shedAt)
+	}
+	l.dropped[k] = at
+}
+
+func (m *Member) countShed(n int64) {
+	m.lag.shed += n
+	m.set.stats.Shed += n
+}
+
+// Writable resumes writing when the socket has room again: first the output,
+// then the queue in batches, then whatever the member's state allows. Loop
+// only.
+func (m *Member) Writable() {
+	for n := 0; m.out.Flush() && !m.out.dead; n++ {
+		if m.records() == 0 {
+			m.upToDate()
+			return
+		}
+		if n == writesAtOnce {
+			m.out.tr.WantWritable()
+			return
+		}
+		m.giveMirrorTurn()
+		m.sendLagBatch()
+	}
+}
+
+// sendLagBatch moves the head of the queue to the output. Only members with
+// nothing shed share batches, because shedding changes the records.
+func (m *Member) sendLagBatch() {
+	if o, ok := m.owner.(EarlyShedOwner); ok && o.WantsShedEarly() {
+		m.reportShed()
+	}
+	var b *Batch
+	if l := m.lag; m.group != nil && l.shed == 0 && len(l.dropped) == 0 {
+		b = m.group.lagBatch(&l.queue, m.set.limits.LagBytes)
+	} else {
+		b = l.queue.build(m.joined(), m.coding(), m.set.limits.LagBytes)
+	}
+	m.set.stats.countWrite(b)
+	m.out.writeBatch(b)
+}
+
+// reportShed tells the peer of the events shed since the last report.
+func (m *Member) reportShed() {
+	if n := m.lag.shed - m.lag.reported; n > 0 {
+		m.lag.reported = m.lag.shed
+		m.out.Send(m.owner.AppendShed(nil, n))
+	}
+}
+
+// upToDate is called when the output and the queue are empty.
+func (m *Member) upToDate() {
+	if l := m.lag; l != nil {
+		m.reportShed()
+		l.shed, l.reported = 0, 0
+	}
+	switch m.state {
+	case stateEnded:
+		m.sendReplies(never)
+	case stateLive:
+		if m.lag != nil && len(m.lag.dropped) > 0 {
+			m.rebase()
+		}
+		if m.out.unsent == nil {
+			m.setLagging(false)
+		}
+	}
+	m.dropLag()
+	m.set.memory.meterReplies(m)
+	if m.mirror >= mirrorAhead && m.state == stateLive {
+		m.restoreMirror()
+	}
+	m.proceed()
+}
+
+// dropLag recycles the queue if it is empty.
+func (m *Member) dropLag() {
+	if l := m.lag; l != nil && l.queue.count == 0 && l.shed == 0 && len(l.dropped) == 0 {
+		m.lag = nil
+		m.set.slow.freeLag(l)
+	}
+}

@@ -1,0 +1,407 @@
+package fanout
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// When writes fill turn after turn, chores go first in one turn of each cycle, and
+// the oldest batches in another, so that nothing starves.
+const (
+	turnCycle       = 4
+	lowPriorityTurn = 2
+	oldestTurn      = 3
+)
+
+// minMatch is the least time for a step of matching, even if mail has used up the turn.
+// A question has no rank until it is matched.
+const minMatch = loop.PassBudget / 2
+
+// turnState is what one turn of the loop remembers for the next.
+type turnState struct {
+	pass       pass
+	fullTurns  int // consecutive turns that ended with batches still due
+	lateRounds int // consecutive rounds of low-priority work that the deadline interrupted
+}
+
+// Drain implements loop.Drainer. It is one turn of the loop: it matches new entries, writes
+// the batches that are due, and spends the remaining time on low-priority work. It repeats
+// that until nothing is left or the deadline passes, and reports whether work remains.
+func (s *Set) Drain(deadline time.Time) (more bool) {
+	s.reportBehind()
+	// Under overload the usual order would starve some work; see turnCycle.
+	phase := s.turn.fullTurns % turnCycle
+	s.turn.fullTurns++
+	if phase == lowPriorityTurn && !s.runLowPriority(deadline) {
+		return true
+	}
+	for {
+		s.matchStep(deadline)
+		if !s.sendDue(phase == oldestTurn, deadline) {
+			return true
+		}
+		s.turn.fullTurns = 0
+		if !s.runLowPriority(deadline) {
+			return true
+		}
+		if !s.catchUp.hasReady() && !s.matcher.hasUnmatched() {
+			return false
+		}
+		if !s.lp.Now().Before(deadline) {
+			return true
+		}
+	}
+}
+
+// matchStep matches new entries for a part of the turn, unless matching has to wait for a
+// batch to be written. If no pass is being measured, it begins one.
+func (s *Set) matchStep(deadline time.Time) {
+	sc, matched := &s.scheduler, s.matcher.offset()
+	canMatch := s.matcher.hasUnmatched() && !sc.blocked(matched)
+	if !canMatch && (s.turn.pass.left > 0 || sc.dueCount(matched) == 0) {
+		return
+	}
+	now, until := s.lp.Now(), deadline
+	if sc.dueCount(matched) > 0 {
+		until = deadline.Add(-loop.PassBudget / 2) // leave time for the writes
+	}
+	if least := now.Add(minMatch); until.Before(least) {
+		until = least
+	}
+	if canMatch {
+		s.matchNew(now, until)
+	}
+	if s.turn.pass.left <= 0 {
+		s.beginPass(now)
+	}
+}
+
+// matchNew reads the log from the cursor, gives each matching group a record, and
+// moves the cursor. It stops when a batch is full, or at the deadline.
+func (s *Set) matchNew(now, deadline time.Time) {
+	mt, sc := &s.matcher, &s.scheduler
+	step := &mt.step
+	mt.beginStep(now, sc.appendedBy(now, mt.cursor), s.PublishersWait)
+	p := mt.cursor
+	next := min(s.log.Next(), p+stepEntries)
+	for tried, late := 0, false; p < next && sc.full == 0 && !late; p++ {
+		var skipped int64
+		p, skipped = mt.skip(p, next)
+		step.bytes += skipped
+		if p == next {
+			break
+		}
+		e, err := s.log.At(p)
+		if err != nil && p == mt.cursor {
+			s.overrun()
+			return
+		}
+		if err != nil {
+			break // deliver the entries that were read, before reporting the overrun
+		}
+		candidates := mt.lookup(e)
+		s.stats.Candidates += int64(len(candidates))
+		hits := s.match(e, candidates)
+		if len(hits) > 0 {
+			step.arrival = step.since.Add(-e.Waited())
+			step.noisy = s.IsFlood != nil && s.IsFlood(e)
+		}
+		for _, h := range hits {
+			s.addHit(e, h)
+		}
+		step.bytes += int64(e.SizeBytes)
+		tried += 1 + len(candidates)
+		if tried >= triesPerCheck {
+			tried, late = 0, !s.lp.Now().Before(deadline)
+		}
+	}
+	mt.endStep(p)
+	s.afterMatching(now)
+}
+
+// match returns the candidates that select e. It overwrites the list.
+func (s *Set) match(e *stream.Entry, candidates []groupSub) []groupSub {
+	hits := candidates[:0]
+	for _, c := range candidates {
+		if !c.g.empty() && s.selects(c, e) {
+			hits = append(hits, c)
+		}
+	}
+	// A group gets its frames in the order of its subscriptions.
+	if !slices.IsSortedFunc(hits, bySub) {
+		slices.SortStableFunc(hits, bySub)
+	}
+	return hits
+}
+
+func bySub(a, b groupSub) int { return int(a.sub) - int(b.sub) }
+
+func (s *Set) selects(c groupSub, e *stream.Entry) bool {
+	defer s.endOnPanic(c.g)
+	return c.g.subs[c.sub].Selector.Match(e.Event)
+}
+
+// addHit adds e to the open batch of a group. When the frame cannot be built the
+// group is ended.
+func (s *Set) addHit(e *stream.Entry, h groupSub) {
+	g := h.g
+	if g.empty() {
+		return // an earlier hit has ended it
+	}
+	defer s.endOnPanic(g)
+	r, p := g.record(e, h.sub), g.open
+	if p == nil {
+		p = s.scheduler.open(g, e.Pos(), s.matcher.step.bytes)
+	}
+	s.scheduler.push(p, r)
+	s.scheduler.schedule(p, e, g.subs[h.sub], &s.matcher.step, s.members)
+}
+
+// afterMatching tells the other parts, and the publishers, that the cursor has moved.
+func (s *Set) afterMatching(now time.Time) {
+	matched := s.matcher.offset()
+	// Only a Waker can leave out wake-ups, so a loop without one gains nothing by sleeping.
+	if s.scheduler.unsent.head != nil && s.matcher.router != nil {
+		s.scheduler.sleepUntilFlush(now)
+	}
+	s.scheduler.makeOldDue(matched)
+	s.catchUp.releaseWaiting()
+	s.catchUp.planSkipping(matched)
+	s.deactivateIfEmpty()
+	s.notifyProgress()
+}
+
+// sendDue writes the batches that are due. It returns false when the deadline came
+// first.
+func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
+	for {
+		p := s.scheduler.nextDue(oldest, s.matcher.offset())
+		if p == nil {
+			break
+		}
+		if !s.send(p, deadline) {
+			s.scheduler.noteUnwritten()
+			s.reportBehind()
+			return false
+		}
+		s.finish(p)
+	}
+	if s.turn.pass.left > 0 { // the others were dropped with their groups
+		s.turn.pass.left = 0
+		s.endPass()
+	}
+	return true
+}
+
+// send writes p to the members from p.next on, and reports whether all were served.
+// A panic ends the group: one broken frame must not stop the loop.
+func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
+	g := p.group
+	defer s.endOnPanic(g)
+	served = true
+	if p.batch == nil {
+		s.seal(p)
+	}
+	b := p.batch
+	if g.coding.encodes(g.compress) && !s.compressor.encodeGroup(g, deadline) {
+		return false
+	}
+	for p.next < len(g.members) {
+		m := g.members[p.next]
+		p.next++
+		switch {
+		case m == nil:
+			continue
+		case m.cursor <= p.first:
+			s.deliver(m, b)
+		default: // it joined later, or has had a part for the sake of a reply
+			s.deliverAlone(m, slices.Clone(recordsFrom(b.recs, m.cursor)))
+		}
+		if m.answers {
+			m.answers = false
+			m.proceed()
+		}
+		s.turn.pass.writes++
+		checksClock := s.turn.pass.writes%s.limits.LookWrites == 0 || p.noisyAt != 0 // a flood's writes are long
+		if checksClock && !s.lp.Now().Before(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
+// seal moves the records of p into a batch, and builds its bytes.
+func (s *Set) seal(p *unsentBatch) {
+	g, b := p.group, s.memory.batches.get()
+	remainder := s.scheduler.splitPiece(p)
+	b.recs, b.refs = append(b.recs, p.recs...), 1
+	if g.delays {
+		b.recs = slices.DeleteFunc(b.recs, withdrawn)
+	}
+	s.scheduler.closeOpen(p)
+	g.sealed, p.batch = p, b
+	if r, ok := g.trailerOf(b.recs); ok {
+		b.recs, b.trailers = append(b.recs, r), 1
+	}
+	if len(remainder) > 0 {
+		s.scheduler.openRemainder(p, remainder)
+	}
+	b.size = sizeOf(b.recs)
+	g.chooseCompression(s.others)
+	g.build(b)
+}
+
+// deliver hands a batch to one member: to its socket when it owes nothing, else to
+// its private queue.
+func (s *Set) deliver(m *Member, b *Batch) {
+	if len(b.recs) == 0 {
+		return
+	}
+	if m.behind() {
+		m.enqueue(b)
+		return
+	}
+	s.stats.countWrite(b)
+	if !m.out.writeBatch(b) {
+		s.stats.ShortWrite++
+		b.recsHeld = true
+		m.setLagging(true)
+		m.set.slow.watch(m)
+	}
+}
+
+// deliverAlone is deliver for records that only m gets. It compresses nothing, and
+// retains recs.
+func (s *Set) deliverAlone(m *Member, recs []Record) {
+	b := &Batch{recs: recs, size: sizeOf(recs)}
+	if !m.behind() {
+		var q runQueue
+		q.push(recs, int64(b.size), nil)
+		b = q.build(m.group.subs, m.group.coding, math.MaxInt)
+	}
+	s.deliver(m, b)
+}
+
+// finish ends a pending that was sent, and queues the group's next one if it is due.
+func (s *Set) finish(p *unsentBatch) {
+	g, b := p.group, p.batch
+	s.turn.pass.late = max(s.turn.pass.late, s.log.Age(p.cause)-p.planned)
+	s.turn.pass.eager = s.turn.pass.eager || !g.delays
+	if s.scheduler.retire(p, s.matcher.cursor) {
+		s.notifyProgress()
+	}
+	b.refs--
+	if b.refs == 0 {
+		s.memory.batches.put(b)
+	}
+	g.sealed = nil
+	g.compact()
+	if g.lagging == 0 {
+		g.recent = nil
+	}
+	if g.empty() {
+		s.dropGroup(g)
+	} else {
+		s.scheduler.queueOpen(g)
+	}
+	s.turn.pass.left--
+	if s.turn.pass.left == 0 {
+		s.endPass()
+	}
+}
+
+// The chores, most pressing first. Those before jobStallChecks feed the members of one distance.
+const (
+	jobStallChecks = int(distances) + iota
+	jobSkip
+	jobs
+)
+
+// runLowPriority serves the members that need more than their group's batches. It
+// returns false when the deadline came first. While that goes on, every other round
+// begins with one of the later chores, in rotation, so that none starves (FANOUT-9).
+func (s *Set) runLowPriority(deadline time.Time) bool {
+	if !s.catchUp.resume(deadline) {
+		return false
+	}
+	late := s.turn.lateRounds
+	s.turn.lateRounds++
+	if late%2 == 1 && !s.runJob(1+late/2%(jobs-1), deadline) {
+		return false
+	}
+	for d := distanceNear; d < distances && s.catchUp.hasReady(); d++ {
+		if !s.catchUp.feedReady(d, deadline) {
+			return false
+		}
+	}
+	if !s.slow.runChecks(deadline) || !s.catchUp.skipUnmatched(deadline) {
+		return false
+	}
+	s.turn.lateRounds = 0
+	return true
+}
+
+func (s *Set) runJob(job int, deadline time.Time) bool {
+	switch job {
+	case jobStallChecks:
+		return s.slow.runChecks(deadline)
+	case jobSkip:
+		return s.catchUp.skipUnmatched(deadline)
+	}
+	return s.catchUp.feedReady(distance(job), deadline)
+}
+
+// reportBehind updates BehindFrom, and notifies the publishers if they may continue.
+func (s *Set) reportBehind() {
+	if s.scheduler.updateBehind(s.matcher.cursor) {
+		s.notifyProgress()
+	}
+}
+
+// pass measures how long a loop takes for as many batches as were due at one time.
+// Matching goes on meanwhile, and the next pass covers what that makes due.
+type pass struct {
+	left   int // batches; 0 between passes
+	writes int
+	eager  bool // it has written to a group without a delay
+	began  time.Time
+	late   time.Duration // the longest delay of an entry, beyond the planned one
+}
+
+// beginPass starts to measure how long the batches that are due now take to write.
+func (s *Set) beginPass(now time.Time) {
+	s.stats.Passes++
+	s.turn.pass = pass{left: s.scheduler.dueCount(s.matcher.offset()), began: now}
+	if s.turn.pass.left == 0 {
+		s.endPass()
+	}
+}
+
+// The passes that earn a rest, and the longest rest.
+const (
+	minPause = 2 * time.Millisecond
+	maxPause = 20 * time.Millisecond
+)
+
+// endPass records a pass, and rests if the next would follow at once. Busy loops
+// would otherwise fill all cores with writes of few events. Several loops each have
+// shorter passes than a single one would, so a rest as long as the pass costs no
+// latency against that.
+//
+// Tried and dropped: a rest for a single loop saves a third of its CPU, but adds
+// 60 % to its p99.
+func (s *Set) endPass() {
+	now := s.lp.Now()
+	took := now.Sub(s.turn.pass.began)
+	if took >= minPause && s.turn.pass.eager && s.others > 0 && (s.scheduler.due[rankRoutine].count > 0 || s.matcher.hasUnmatched()) {
+		s.lp.Schedule(&s.scheduler.pause, now.Add(min(took, maxPause)))
+	}
+	s.timings.passes.observe(took)
+	if s.turn.pass.writes > 0 {
+		s.ObserveDelay(s.turn.pass.late)
+	}
+}
