@@ -43,7 +43,7 @@ func TestSetComesToRest(t *testing.T) {
 		}
 		settle(t, e)
 		if _, _, ok := set.Reached(); ok || c.Reason != fanout.DisconnectOverrun {
-			t.Errorf("follows the log %v, cut %v", ok, c.Reason)
+			t.Errorf("follows the log %v, disconnected %v", ok, c.Reason)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func TestPositionsAreBounded(t *testing.T) {
 }
 
 // TestEndingsAreBounded: a peer that does not read, and replaces its
-// subscription for ever, does not pile up what its former ones are owed (FANOUT-3).
+// subscription for ever, does not pile up what its former ones have yet to get (FANOUT-3).
 func TestEndingsAreBounded(t *testing.T) {
 	e := simloop.New(simloop.Config{})
 	c := e.Connect("c", 0, 5, false) // takes a part of the first answer
@@ -142,7 +142,7 @@ func TestEndingsAreBounded(t *testing.T) {
 	}
 }
 
-// TestWritableIsBounded: however much a member owes, and however small the
+// TestWritableIsBounded: however much a member has unsent, and however small the
 // pieces, one event of its socket costs a bounded number of writes (FANOUT-2).
 func TestWritableIsBounded(t *testing.T) {
 	e := simloop.New(simloop.Config{Limits: fanout.Limits{LagBytes: 100}})
@@ -190,6 +190,6 @@ func TestFrameFlood(t *testing.T) {
 		}
 	}
 	if c.Reason != fanout.DisconnectHardLimit || n < 8<<20/20 {
-		t.Errorf("cut for %v after %d rounds", c.Reason, n)
+		t.Errorf("disconnected for %v after %d rounds", c.Reason, n)
 	}
 }

@@ -65,8 +65,9 @@ func (cu *catchUp) waitForMatcher(m *Member) {
 // skipSoon gives m a turn in skipUnmatched without waiting for the next round.
 func (cu *catchUp) skipSoon(m *Member) { cu.toSkip = append(cu.toSkip, m) }
 
-// distance says how much a member has to read before it is live. The nearest are fed
-// first; package postings explains the design.
+// distance classifies how much a member has to read before it is live. The nearest members are
+// served first, because they need only a step or two and then share a group's writes. Package
+// postings explains the design.
 type distance uint8
 
 const (
@@ -76,10 +77,12 @@ const (
 	distances
 )
 
-// nearEntries is what a member passes in two steps, even without postings.
+// nearEntries is how many entries a member gets through in two steps, even if it has to test
+// every one.
 const nearEntries = 2 * feedEntries
 
-// spareAccountQueues bounds the free list of a readyQueue.
+// spareAccountQueues bounds the free list of a readyQueue. A few are enough to avoid an
+// allocation each time that an account's only member is requeued.
 const spareAccountQueues = 4
 
 func (m *Member) distance() distance {
@@ -102,7 +105,8 @@ type readyQueue struct {
 	spare    []*accountQueue
 }
 
-// line is the members of one account in a readyQueue. Those without an account share one.
+// accountQueue holds the members of one account in a readyQueue. Members without an account
+// share one queue.
 type accountQueue struct {
 	account *share.Account
 	members fifo[*Member]
@@ -134,7 +138,8 @@ func (q *readyQueue) addAccount(account *share.Account) *accountQueue {
 	return l
 }
 
-// endTurn sends a line that was taken from turns to the back, or drops it if it is empty.
+// endTurn puts an account's queue, which was taken from q.turns, at the back again. It drops
+// the queue if it is empty.
 func (q *readyQueue) endTurn(l *accountQueue) {
 	if l.members.len() > 0 {
 		q.turns.push(l)
@@ -147,14 +152,15 @@ func (q *readyQueue) endTurn(l *accountQueue) {
 	}
 }
 
-// hasReady reports whether a member waits to be fed.
+// hasReady reports whether a member is waiting for its turn to catch up.
 func (cu *catchUp) hasReady() bool {
 	return len(cu.ready[distanceNear].accounts)+len(cu.ready[distanceUnknown].accounts)+len(cu.ready[distanceFar].accounts) > 0
 }
 
-// feedReady feeds the members of one distance, each once. An account's turn lasts until
-// the deadline, so accounts get equal time, whatever their members cost. It returns false
-// when the deadline came first.
+// feedReady gives each ready member of one distance a turn to catch up. An account's members
+// are served until the deadline, and the next call starts with the next account. So accounts
+// get equal time, however costly their members are. It returns false if the deadline came
+// first.
 func (cu *catchUp) feedReady(d distance, deadline time.Time) bool {
 	q := &cu.ready[d]
 	for range q.turns.len() {
@@ -182,6 +188,8 @@ func (cu *catchUp) feedAccount(l *accountQueue, d distance, deadline time.Time) 
 	return true
 }
 
+// feedContained gives the member one turn to catch up and to load its mirror. A panic
+// disconnects only this member.
 func (m *Member) feedContained(d distance, deadline time.Time) {
 	s := m.set
 	defer s.catchUp.seeker.reset()
@@ -218,7 +226,8 @@ func (q *fifo[T]) pop() (v T) {
 	return v
 }
 
-// unpark lets the members that waited for the cursor go on.
+// releaseWaiting is called when the matcher's cursor has moved. It hands the members that
+// waited for that to resume.
 func (cu *catchUp) releaseWaiting() {
 	if len(cu.released.in) == 0 { // without a copy, however many wait
 		cu.released.in, cu.waiting = cu.waiting, cu.released.in
@@ -228,7 +237,8 @@ func (cu *catchUp) releaseWaiting() {
 	cu.waiting = cu.waiting[:0]
 }
 
-// resume continues unparked members. It returns false when the deadline came first.
+// resume continues the members that releaseWaiting has released. It returns false if the
+// deadline came first.
 func (cu *catchUp) resume(deadline time.Time) bool {
 	for n := 1; cu.released.len() > 0; n++ {
 		m := cu.released.pop()

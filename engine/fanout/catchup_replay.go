@@ -41,9 +41,10 @@ type resume struct {
 	earliest  stream.Sequence
 }
 
-// plan queues the replay of sub. The range of each named session is fixed now,
-// together with the boundary between replay and live. Otherwise live entries
-// could raise a floor and cause a false gap (R166, R192).
+// plan queues the replay of sub. The range to replay of each named session is fixed now,
+// together with the boundary between replay and live delivery. Otherwise later entries could
+// evict old ones from a session's buffer first, and cause a false report of a gap (R166,
+// R192).
 func (m *Member) plan(sub *Sub, p Plan) {
 	if !p.All && len(p.From) == 0 && len(p.Extra) == 0 && p.Resume == nil {
 		return
@@ -103,8 +104,9 @@ func (t *task) add(f From, before stream.Pos) {
 	}
 }
 
-// feed advances a member in CatchUp until its socket is full, it goes live, it
-// must wait for the loop's cursor, it proves to be further than d, or the deadline passes.
+// feed lets a member catch up until its socket is full, it goes live, it must wait for the
+// matcher, or the deadline passes. d is the queue that it was taken from. If it proves to be
+// further away than that, it is requeued at once.
 func (m *Member) feed(d distance, deadline time.Time) {
 	for m.state == stateCatchUp && !m.behind() && !m.out.dead {
 		if !m.feedStep() {
@@ -113,7 +115,8 @@ func (m *Member) feed(d distance, deadline time.Time) {
 		if m.mirror != mirrorNone && m.behind() {
 			m.passCatchUp()
 		}
-		// One that has arrived joins now. By its next turn the cursor would have moved again.
+		// A member that has reached the matcher's cursor joins its group now, even after the
+		// deadline. By its next turn that cursor would have moved again.
 		arrived := m.cursor == m.set.matcher.cursor && m.tasks == nil && m.replies.count() == 0
 		if m.distance() > d || (!m.set.lp.Now().Before(deadline) && !arrived) {
 			m.proceed()
@@ -135,8 +138,9 @@ func (m *Member) feedStep() (more bool) {
 	m.removeEnded(m.cursor)
 	switch edge := m.set.matcher.cursor; {
 	case m.replies.count() > 0 && (m.replays || m.replies.list[0].barrier <= m.cursor):
-		// A reply's barrier is where the log ended when its request came. The member has been
-		// served up to there, or it replays, and a pong must not wait for a long replay.
+		// A reply's barrier is where the log ended when its request came. Either the member
+		// has been sent everything before that, or it is replaying, and a reply such as a pong
+		// must not wait for a long replay.
 		barrier := m.replies.list[0].barrier
 		m.out.sendOrdered(m.popReply())
 		m.removeEnded(max(barrier, m.cursor))
@@ -372,8 +376,9 @@ func (m *Member) replaySession(t *task, b *Batch) int {
 	return n
 }
 
-// reportGap appends the gap frame that r owes, if any, and returns the cost in
-// entries. A hidden session is answered like an unknown one (R169, R623).
+// reportGap appends the gap frame that the replay r needs, if any, and returns the work done,
+// counted in entries. A session that the reader may not see is answered like an unknown one
+// (R169, R623).
 func (m *Member) reportGap(t *task, b *Batch, r *resume) int {
 	if !r.exhausted && r.after.Seq < 0 {
 		return 0

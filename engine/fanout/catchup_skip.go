@@ -2,13 +2,12 @@ package fanout
 
 import "time"
 
-// skipShare starts a round of skimming each time the log advances by an eighth
-// of its window, so a member is skimmed several times before it could be
-// overtaken.
+// skipShare starts a round of skipUnmatched each time the log advances by an eighth of its
+// capacity. So each member gets several turns before the log could overtake it.
 const skipShare = 8
 
-// planSkipping begins a round of skimming when the log has moved far enough and the
-// last round is over.
+// planSkipping begins a round of skipUnmatched if the log has advanced far enough and the last
+// round is over.
 func (cu *catchUp) planSkipping(matched logOffset) {
 	entries, bytes := cu.log.Capacity()
 	if cu.members.round != nil ||
@@ -19,9 +18,10 @@ func (cu *catchUp) planSkipping(matched logOffset) {
 	cu.members.beginRound()
 }
 
-// skim advances blocked members in CatchUp past entries that they do not
-// select, so that unrelated traffic cannot overrun them (R423). It returns
-// false if the deadline came first.
+// skipUnmatched moves the cursors of the members in CatchUp past entries that they do not
+// select. A member whose socket is full reads nothing, so without this, traffic that does not
+// concern it could push its cursor out of the log and disconnect it (R423). It returns false
+// if the deadline came first.
 func (cu *catchUp) skipUnmatched(deadline time.Time) bool {
 	for len(cu.toSkip) > 0 || cu.members.round != nil {
 		if len(cu.toSkip) == 0 {
@@ -40,6 +40,8 @@ func (cu *catchUp) skipUnmatched(deadline time.Time) bool {
 	return true
 }
 
+// skipContained gives the member one turn in catchUp.skipUnmatched, and returns false if the
+// deadline came first. A panic disconnects only this member.
 func (m *Member) skipContained(deadline time.Time) (done bool) {
 	s := m.set
 	defer s.catchUp.seeker.reset()
@@ -51,9 +53,10 @@ func (m *Member) skipContained(deadline time.Time) (done bool) {
 		}
 	}()
 	if m.mirror == mirrorFollows && (m.behind() || m.tasks != nil) {
-		m.needSnapshot() // or its entries would hold the cursor back
+		// Drop the queued updates and send a new snapshot later, so that the cursor can advance.
+		m.needSnapshot()
 	}
-	if m.cursorSub() != nil { // nothing is shed for it
+	if m.cursorSub() != nil { // no events are shed for a member with a Cursor
 		return m.skipUnmatched(deadline)
 	}
 	if m.selfPaced && m.behind() && m.set.slow.stalled(m) {
@@ -62,15 +65,15 @@ func (m *Member) skipContained(deadline time.Time) (done bool) {
 	return m.skipUnmatched(deadline) && (!m.selfPaced || m.lookAhead(deadline))
 }
 
-// skim moves the cursor to the first entry that is owed, and reports whether it
-// got there before the deadline.
+// skipUnmatched moves the member's cursor to the first entry that it has to deliver, and
+// reports whether it got there before the deadline.
 func (m *Member) skipUnmatched(deadline time.Time) bool {
 	edge := m.set.matcher.cursor
 	k := m.set.catchUp.seeker.begin(false, m.subs...)
 	for m.cursor < edge {
 		e, err := m.set.log.At(m.cursor)
 		if err != nil {
-			return true // overtaken: its next read cuts it
+			return true // overtaken by the log, which its next read deals with
 		}
 		for _, s := range m.subs {
 			if s.mustDeliver(e) {

@@ -66,8 +66,9 @@ type streamSink struct {
 	Sink
 	enc StreamEncoder
 	sum Sum // of the units that are completely written
-	// skip is what remains of the bytes owed when the stream began. They may hold
-	// units of an earlier stream on this connection.
+	// skip counts the bytes that were already queued when the stream began, and are still
+	// unsent. They are left out of sum, because they may belong to an earlier stream on this
+	// connection.
 	skip int64
 }
 
@@ -105,9 +106,9 @@ func (o *Output) appendText(b *Batch, frame []byte) {
 // EncodesStream reports whether the output has a StreamEncoder.
 func (o *Output) EncodesStream() bool { return o.streams }
 
-// EndCoding makes the output send frames unchanged again. Its member must
-// deliver nothing more. With a StreamEncoder it returns the checksum and size of
-// all text that is written or owed, for the stream's trailer.
+// EndCoding makes the output send frames unchanged again. Its member must deliver nothing
+// more. With a StreamEncoder it returns the checksum and size of all the text, written or
+// still unsent, for the stream's trailer.
 func (o *Output) EndCoding() (crc, size uint32) {
 	o.coding = 0
 	if !o.streams {

@@ -47,9 +47,9 @@ type unit struct {
 	sum          Sum
 }
 
-// autoMembers is the smallest group that CompressAuto compresses for. At this size
-// compression adds about 15 % of CPU time for single events and 65 % for bursts;
-// at a quarter of it, bursts cost 2.5 times as much ("sluicebench compress").
+// autoMembers is the smallest group that CompressAuto compresses for. At this size compression
+// adds about 15 % of CPU time for single events and 65 % for bursts; at a quarter of it,
+// bursts cost 2.5 times as much ("sluicebench compress").
 const autoMembers = 32
 
 // MinMembers returns how many recipients must share a frame for it to be
@@ -61,10 +61,11 @@ func (c Compress) MinMembers() int {
 // pays reports whether to compress for so many recipients. c may be nil.
 func (c *Coding) pays(members int) bool { return c != nil && members >= c.MinMembers }
 
-// chooseCompression decides how g's batch is encoded. A group that is too
-// small to pay for a batch of its own can share single events with its equals on
-// other loops. Connections are spread evenly, so their number is estimated from
-// g's. One member is left out, because even a unique subscription has one.
+// chooseCompression decides how the group's sealed batch is encoded. A group may be too small
+// to justify compressing a batch of its own, but can still compress each event separately and
+// share the result with equal groups on other loops. Connections are spread evenly over the
+// loops, so the size of those groups is estimated from this one. The estimate leaves out one
+// member, because even a subscription that nobody else has gives a group of one.
 func (g *Group) chooseCompression(otherLoops int) {
 	members := len(g.members) - g.holes
 	g.compress = g.coding.pays(members + (members-1)*otherLoops)
@@ -134,8 +135,8 @@ func (z *compressor) encodeGroup(g *Group, deadline time.Time) (done bool) {
 	return true
 }
 
-// encodeOwn returns a batch of catch-up in the member's coding, and recycles
-// plain if that is another batch.
+// encodeOwn converts plain, a batch that the member has read while catching up, to the
+// member's coding. If that takes a new batch, plain is returned to the pool.
 func (m *Member) encodeOwn(plain *Batch) *Batch {
 	s, c := m.set, m.coding()
 	compress := c.pays(1)
@@ -167,8 +168,8 @@ func (z *compressor) encode(b, plain *Batch, c *Coding, compress bool) {
 	b.trailers = plain.trailers
 }
 
-// windowBytes is the size of one step of catch-up. It is small if it has to be compressed,
-// or if a mirror waits for its turn behind it.
+// windowBytes returns how many bytes one step of catching up may send. The step is smaller if
+// it has to be compressed, which takes time, or if the member's mirror waits behind it.
 func (m *Member) windowBytes() int {
 	if m.coding().pays(1) || m.mirror == mirrorAhead {
 		return min(m.set.limits.WindowBytes, unitBytes)
@@ -216,8 +217,9 @@ func (b *Batch) endUnit(c *Coding, text []byte, n, saved int) {
 	b.saved += u.saved
 }
 
-// keep returns a copy of the batch's units for the queues of lagging members, or
-// nil if the batch is plain. All of them share one copy.
+// keep returns a copy of the batch's encoded bytes for the queues of lagging members, which
+// outlive the pooled batch. All of those members share one copy. It returns nil if the batch
+// is not encoded.
 func (b *Batch) keep() *Batch {
 	if b.kept == nil && len(b.units) > 0 {
 		b.kept = &Batch{bytes: slices.Clone(b.bytes), ends: slices.Clone(b.ends), units: slices.Clone(b.units)}

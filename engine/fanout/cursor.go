@@ -2,13 +2,14 @@ package fanout
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// Cursor makes a subscription read one sequence that reaches back beyond the log.
-// It starts in its Archive and then follows the log. Nothing is shed for its
-// member. If the log overtakes it, it returns to its Archive, unless the member has
-// other subscriptions: those cannot, so the member is cut.
+// Cursor lets a subscription start further back than the log reaches. The subscription first
+// reads from its Archive, and then follows the log. No events are shed for its member. If the
+// log discards entries that it has yet to read, it goes back to its Archive. That is not
+// possible if the member has other subscriptions, which have no archive, so such a member is
+// disconnected.
 //
-// A member may have one such subscription. It has no Plan and is not tracked.
-// Owned by the loop.
+// A member may have one such subscription. It has no Plan, and is not included in
+// Member.Delivered. Owned by the loop.
 type Cursor struct {
 	Archive Archive
 	// Framer builds the subscription's frames.
@@ -18,8 +19,9 @@ type Cursor struct {
 	Trailer stream.Form
 
 	since stream.Pos // the log's next position when it subscribed
-	// If known, the subscription has got as far as entry, or as far as just before
-	// it if owed. A nil entry stands for the place where the Archive ended.
+	// If known is true, the subscription has delivered everything up to entry, which is
+	// included unless undelivered is true. A nil entry stands for the place where the Archive
+	// ended.
 	entry              *stream.Entry
 	known, undelivered bool
 }
@@ -28,11 +30,11 @@ type Cursor struct {
 type Archive interface {
 	// Next takes one bounded step.
 	Next() Step
-	// Reopen makes Next go on after e, or with e if it is owed. If e is nil, it goes
-	// on where it ended.
+	// Reopen makes Next continue after e, or with e itself if undelivered is true. If e is
+	// nil, Next continues where it ended.
 	Reopen(e *stream.Entry, undelivered bool)
-	// Keeps reports whether it would supply an entry like e. The others are
-	// delivered only if they are newer than the subscription.
+	// Keeps reports whether the archive stores entries like e. An entry that it does not store
+	// is delivered from the log only if it is newer than the subscription.
 	Keeps(e *stream.Entry) bool
 }
 
@@ -69,7 +71,8 @@ func (s *Sub) framing(trailer bool) (stream.Framer, stream.Form) {
 	return s.Cursor.Framer, s.Form
 }
 
-// owes reports whether a member that reads the log by itself must deliver e.
+// mustDeliver reports whether a member that reads the log by itself must deliver e for this
+// subscription.
 func (s *Sub) mustDeliver(e *stream.Entry) bool {
 	p := e.Pos()
 	return s.from <= p && p < s.until && s.Selector.Match(e.Event) && (s.Cursor == nil || p >= s.Cursor.since || s.Cursor.Archive.Keeps(e))
@@ -85,8 +88,9 @@ func (m *Member) cursorSub() *Sub {
 	return nil
 }
 
-// notePlace records how far the member has read the log, for as long as the log
-// may overtake it.
+// notePlace records in the member's Cursor, if it has one, that it has read the log as far as
+// e. If undelivered is true, e itself has yet to be sent. Should the log overtake the member,
+// the Archive is reopened at that place.
 func (m *Member) notePlace(e *stream.Entry, undelivered bool) {
 	if s := m.cursorSub(); s != nil && e != nil && e.Pos() >= s.from {
 		s.Cursor.entry = e
@@ -95,16 +99,17 @@ func (m *Member) notePlace(e *stream.Entry, undelivered bool) {
 	}
 }
 
-// forgetPlace is called when the member joins a group, which then has its place.
+// forgetPlace clears the place that notePlace recorded. It is called when the member joins a
+// group, because a live member's place follows from the group's.
 func (m *Member) forgetPlace() {
 	if s := m.cursorSub(); s != nil {
 		s.Cursor.entry, s.Cursor.known = nil, false
 	}
 }
 
-// Passed returns the last entry up to which the subscription with a Cursor has
-// handed everything to the output. It is nil if that is where its Archive ended.
-// ok is false if the place is not known now.
+// Passed returns how far the member's subscription with a Cursor has got: everything up to and
+// including e has been handed to the output. e is nil if the subscription is still where its
+// Archive ended. ok is false if the place is not known at the moment.
 func (m *Member) Passed() (e *stream.Entry, ok bool) {
 	s := m.cursorSub()
 	switch {
@@ -124,8 +129,8 @@ func (m *Member) Passed() (e *stream.Entry, ok bool) {
 // Wake continues a member whose Archive has made it wait.
 func (m *Member) Wake() { m.proceed() }
 
-// openArchive takes a subscription off the log. Its archive begins once the member
-// has been served up to begins.
+// openArchive stops s from reading the log, and queues a replay from its Archive. The replay
+// starts once the member has been sent everything before the position begins.
 func (m *Member) openArchive(s *Sub, begins stream.Pos) {
 	s.from = never
 	s.Cursor.entry = nil
@@ -133,7 +138,8 @@ func (m *Member) openArchive(s *Sub, begins stream.Pos) {
 	m.addTask(&task{sub: s, begins: begins})
 }
 
-// fallBack returns an overtaken member to its archive, and reports whether it could.
+// fallBack sends a member that the log has overtaken back to its Archive, and reports whether
+// that was possible.
 func (m *Member) fallBack() bool {
 	s := m.cursorSub()
 	if s == nil || len(m.subs) > 1 || !s.Cursor.known || m.finishing() {
@@ -166,8 +172,8 @@ func (m *Member) archiveStep() (more bool) {
 	return !step.Wait
 }
 
-// enterLog makes s read the log from p on. If the member is further, it goes back,
-// and its other subscriptions skip what they have had.
+// enterLog makes s read the log from p on. If the member's cursor is already past p, it moves
+// back, and the member's other subscriptions skip the entries that they have already received.
 func (m *Member) enterLog(s *Sub, p stream.Pos) {
 	for _, other := range m.subs {
 		if other.Cursor == nil {
@@ -183,8 +189,8 @@ func (m *Member) enterLog(s *Sub, p stream.Pos) {
 	}
 }
 
-// appendTrailer ends a batch of the member's own, if its last event of the
-// subscription with a Cursor needs a trailer.
+// appendTrailer ends a batch that a member has read by itself with a trailer (see
+// Cursor.Trailer), if the batch has an event for a subscription that wants one.
 func (b *Batch) appendTrailer() {
 	for i := len(b.recs) - 1; i >= 0 && b.recs[i].entry != nil; i-- {
 		r := Record{entry: b.recs[i].entry, own: b.recs[i].own, trailer: true}
@@ -200,9 +206,9 @@ func (b *Batch) appendTrailer() {
 	}
 }
 
-// trailerOf returns the record that ends a batch of the group likewise, if one does.
-// It takes an ordinal even if only one member gets it, because lagBatch tells records
-// apart by them.
+// trailerOf returns the trailer (see Cursor.Trailer) that must follow recs, if one must. The
+// trailer takes the group's next record number even if only one member gets it, because
+// lagBatch relies on those numbers being unique.
 func (g *Group) trailerOf(recs []Record) (r Record, ok bool) {
 	for i := len(recs) - 1; i >= 0 && g.trailer; i-- {
 		if sub := g.subs[recs[i].sub]; sub.Cursor != nil {

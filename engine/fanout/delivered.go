@@ -60,8 +60,9 @@ func (m *Member) Delivered() []Position {
 	return out
 }
 
-// undo rolls r's position in all back to before r, unless an earlier record of
-// the same session was seen.
+// undo is given a record that was not sent. It rolls the position of the record's session in
+// all back to the entry before it, unless seen shows that an earlier unsent record has already
+// done so.
 func (m *Member) undo(r *Record, all positions[memberPosKey], seen map[memberPosKey]bool) {
 	if r.entry == nil || !r.entry.Sequenced {
 		return
@@ -106,9 +107,10 @@ func (m *Member) ownPrev(r *Record) position {
 	return m.former.before[m.ownKey(r)]
 }
 
-// foldPositions copies the group's positions into the member. It takes back
-// rest, the records of a batch that the member has refused, and those that it has
-// not been offered yet.
+// foldPositions merges the group's position in each session into the member's own (m.base).
+// The group's positions include records that the member has not received, so it rolls those
+// back: rest, which the member did not queue, and the records that are still in the group's
+// batches.
 func (m *Member) foldPositions(rest []Record) {
 	sealed, open := m.unserved()
 	undo := slices.Concat(rest, sealed, open)
@@ -144,9 +146,9 @@ func (m *Member) foldPositions(rest []Record) {
 	m.base = all
 }
 
-// rebase copies the group's positions into the member, as if it had just
-// joined. The prev of later records is then valid for it again, although it
-// missed the shed events.
+// rebase is called when a live member has caught up after events were shed. It gives the
+// member its own copy of the group's positions, without the shed events, as if it had just
+// joined. The prev field of the group's later records is then valid for the member again.
 func (m *Member) rebase() {
 	if m.group.track {
 		m.foldPositions(nil)

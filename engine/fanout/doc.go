@@ -1,142 +1,194 @@
-// Package fanout moves entries of the log to the connections of one loop, in
-// batches. It owns members, groups, the selector index, lag and replay, and each
-// connection's one output order. It knows no protocol and no reactor: selectors
-// and frames come through interfaces, sockets are a loop.Transport.
+// Package fanout delivers the events of the shared log to the subscribers of one event loop.
 //
-// A Set is the state of one loop. It reads the log from its cursor: the index
-// finds the groups that an entry touches, and each adds a record to its next
-// batch, a pending. A pending is due at once, or after its subscription's delay
-// (delay.go). When its turn comes it is sealed, and the same bytes are written to
-// each member (send.go). Each turn matches first and then writes, urgent batches
-// before routine ones, so a busy loop makes larger batches by itself. A Member is
-// one connection:
+// # The problem
+//
+// Publishers append events to one log in memory, which keeps only the latest entries. One
+// event can match ten thousand subscribers, and a write(2) costs far more than the bytes in
+// it. So subscribers with equal filters form a group and get the same bytes, and each write
+// takes as many events as their latency allows. No subscriber, however slow, may delay
+// another or make memory grow without bound.
+//
+// # How it works
+//
+// An event loop is one goroutine that serves many connections. Each loop has a [Set], and
+// each connection is a [Member] of that set, with one or more subscriptions. The package
+// knows no protocol: filters ([Selector]), frames and sockets come through interfaces.
+//
+//	log --> match --> a batch for each group --> schedule --> write to each member
+//	                          ^                                   | short write
+//	                          | joins                             v
+//	subscribe --> catch up alone <---------- too far behind -- queue for that member
+//
+// After an append, a [Waker] wakes the loops that may have a match. Each turn of a loop
+// ([Set.Drain]) then does this until its time is up:
+//
+//	for each new entry in the log:
+//		for each group whose filter matches it (found through an index):
+//			add the entry to the group's batch
+//			make the batch due now, or set a timer if the subscribers allow a delay
+//	for each batch that is due, urgent ones first:
+//		build its bytes once
+//		for each member of the group:
+//			write the bytes, or queue the events if earlier ones are still unsent
+//	in the time that is left, serve the members that are catching up, and check slow ones
+//
+// Each turn matches before it writes, so a busy loop makes larger batches by itself.
+//
+// # A new subscriber
+//
+// A member that subscribes starts in the state CatchUp. Subscribe notes where the log ends.
+// The older events that the member asks for (its [Plan]) are replayed from the session
+// buffers, and later ones come from the log, so none is missed or repeated (R192). The
+// member reads by itself, in bounded steps, and only as fast as its socket accepts. An
+// inverted index lets it skip entries that cannot match, and the members with the least to
+// read go first. When it reaches the position up to which the loop has matched, it joins the
+// group with the same subscriptions and is Live. Any change to its subscriptions sends it
+// back to CatchUp. [Member] has a worked example.
 //
 //	Idle -> CatchUp -> Live -> CatchUp -> ... -> Ended
 //
-// In CatchUp it replays from the session buffers and then reads the log by
-// itself, one window at a time and only as fast as its socket accepts. When it
-// reaches the loop's cursor, it joins the group with the same subscriptions.
-// Any change to its subscriptions sends it back to CatchUp. After a short write
-// a live member lags: it keeps its offset in the batch and queues references to
-// later matches. Member has a worked example.
+// # A subscriber that reads slowly
 //
-// Whenever a member reads the log by itself, it skips what it cannot select (seek.go), and
-// the nearest are fed first (ready.go). Package postings explains both.
+// When a socket accepts only a part of a batch, its member lags. It stays in its group, keeps
+// its offset in the batch, and queues references to later events, which are written when the
+// socket has room. The other members do not wait.
 //
-// Bytes are "owed" when they are accepted for a peer but not yet written to the
-// kernel. A member is stalled when its socket has accepted nothing for
-// Limits.StallAfter. Only a stalled member has events shed, or is cut
-// (disconnected) for the size of its queue. Any other member whose queue is
-// full is paced: it goes back to CatchUp, and is cut if the log overtakes it.
+// If the queue exceeds Limits.HardBytes, the member leaves its group and returns to CatchUp,
+// where it reads the log at its own pace (it is "self-paced") and its queue stops growing. It
+// loses nothing, and rejoins if it catches up. It is disconnected only if the log overtakes
+// it, that is, discards entries that it has yet to read.
 //
-// Replay and live are divided by one position H, read when a subscription is
-// registered: what the buffers hold below H is replayed, what the log holds
-// from H on is live (R192). A Resume moves H back in the log, or merges the
-// buffers in arrival order. A Plan may replay other buffers than the Set's, and
-// may hide sessions from its reader (Permit).
+// # A subscriber that stops reading
 //
-// A subscription with a Cursor has an Archive instead of a Plan: its owner supplies
-// all that precedes the log, and again whenever the log overtakes it.
+// It first lags in the same way. Once its socket has accepted nothing for Limits.StallAfter,
+// it counts as stalled, and two limits apply to its unsent bytes. Above Limits.SoftBytes,
+// events that are marked as droppable are shed (dropped), and the subscriber is told how many
+// if it reads again. Other events are still queued. Above Limits.HardBytes, the member is
+// disconnected. Its [Owner] is notified, and can tell the client where to resume
+// ([Member.Delivered]).
 //
-// A Mirror follows a state: a snapshot, sent in pages that equal mirrors share, and
-// then the entries that change it. If its member falls behind, it lapses, and starts
-// again from a new snapshot. Its batches are larger, and are written after events.
-// Behind a backlog of events it reads the log by itself, and so passes them (ahead.go).
-// A Table makes snapshots with postings, so that mirrors that all differ stay cheap.
+// # A subscriber that starts before the log
 //
-// An Output is a sequence of whole frames: replies, urgent frames and the last
-// frame go in between frames. Replies keep their own order.
+// A subscription with a [Cursor] reads older events from an [Archive] that its owner
+// supplies, instead of the session buffers. Nothing is shed for it. If the log overtakes it,
+// it goes back to the archive, provided that the member has no other subscription.
 //
-// Members with the same Coding form groups of their own. Such a group's batch is
-// encoded once, in units that each start with an empty history. A unit of one
-// frame is cached in its entry for all loops. Lagging members get whole units, or
-// else uncompressed frames. Other frames are never compressed, so they may go
-// inside a unit; with a StreamEncoder they are stored between units instead.
+// # A subscriber to a state
 //
-// A group below Coding.MinMembers gets units of one frame if all loops together
-// are likely to have that many such members.
+// A [Mirror] gets a snapshot, in pages that equal mirrors share, and then the entries that
+// update it. Its batches are larger, and are written after events. If its member has a
+// backlog of events, the updates overtake them. If the updates themselves pile up, they are
+// dropped and a new snapshot is sent later. A [Table] indexes its snapshots, so that mirrors
+// stay cheap even if their filters all differ.
 //
-// Doorbell: a set becomes active before it reads H, and the loop clears its
-// pending flag before it reads the log's next position. So an append that is not
-// in the replay sees the set active and rings.
+// # Publishers that are too fast
 //
-// A Waker rings only the loops that have indexed one of a new entry's keys, or
-// have a selector without keys. It records its findings, so matching skips other
-// entries unread. One lock orders routing and index changes: an entry is either
-// routed with a new group's keys, or read by that group's loop unaided. A loop
-// also wakes when a member parks, and after each eighth of the log's window. So
-// a sleeping loop's cursor trails by up to an eighth of the window, and
-// whatever waits for that cursor must ring. The table of keys has a mutex per
-// 64 loops, which is taken with no other lock.
+// The set tells its caller when to hold publishers back. The entries of a noisy publisher,
+// one that sends far more than the others, get no priority, and it waits until they are
+// written ([Set.NoisyFrom]). All publishers wait while the loop is overloaded
+// ([Set.BehindFrom]). A full batch normally stops the matching. If the publishers wait
+// instead, matching continues, and the batch is written in pieces.
 //
-// A set whose groups all have a delay dozes while it has batches waiting: routine entries do
-// not ring it, and it reads them at its next beat, on which its timers also fall (doze.go).
+// # Replies and compression
 //
-// The owner may say that an entry belongs to a flood. Its batches then have no priority, and
-// its publisher can wait until they are written (flood.go). A set also tells all publishers to
-// wait while it is behind (behind.go). Where they do, matching goes on past a full batch,
-// which is then written in pieces (surplus.go).
+// A connection's [Output] is a sequence of whole frames. Replies, urgent frames and the
+// closing frame go in between events, and replies keep their own order.
 //
-// Thread rule: everything is loop only, except Waker.Wake, Set.Active, Set.NoisyFrom,
-// Set.BehindFrom and Set.Reached. If a selector or an event panics, only the members
-// of the affected group are ended.
+// Members with the same compression ([Coding]) form groups of their own. Their batch is
+// compressed once, in units that refer to nothing before them. A unit of one frame is cached
+// in its entry for all loops. Lagging members get whole units, or else uncompressed frames.
+// Frames that are not events are not compressed, so they may go inside a unit. With a
+// [StreamEncoder] they go between units instead.
 //
-// Specification: the relay contract, sections 8, 12.4 (R324 to R329) and 15, and
-// the contract of the delay.
+// # Concurrency
 //
-// Invariants:
+// Only the loop's goroutine may call into a set, which comments mark as "loop only". The
+// exceptions are Waker.Wake and the Set methods Active, Reached, NoisyFrom, BehindFrom and
+// Limits. If a selector or an event panics, only the affected group is disconnected.
 //
-//   - FANOUT-1 (CORE-2): a subscription receives each selected entry once and
-//     in order (session order for replay, ingest order for live and Resume), or
-//     a gap, shed events or a cut is reported. A subscription whose replay is
-//     interrupted receives nothing more. A member in CatchUp skips withdrawn
-//     entries without a report.
-//   - FANOUT-2 (CORE-4): a set checks the clock every LookWrites writes, every
-//     few hundred selectors and after each compressed unit; a catch-up checks it
-//     after each window. Rounds over the members that are behind copy no list.
-//   - FANOUT-3 (CORE-5): a member holds at most HardBytes plus one item, one window
-//     and one page; SoftBytes of other frames; one cursor per session in a Resume;
-//     2,048 positions, of which it reports 1,024; and 256 ended subscriptions
-//     that wait for their last events. Queueing a frame takes constant time.
-//   - FANOUT-4 (CORE-7): an event that may not be shed is delivered, or the
-//     member is cut and its owner notified. For each subscription and session,
-//     Delivered returns the last event that was at least partly written: a
-//     partly written frame is always finished.
-//   - FANOUT-5: a peer receives a unit from its first frame on, with none skipped
-//     and nothing compressed in between. A unit holds only frames that each of
+// No wake-up is lost: a set marks itself active before it notes where the log ends, and the
+// loop clears its wake-up flag before it reads the log. If all subscriptions allow a delay
+// and a batch is already waiting, routine entries do not wake the loop. It reads them at its
+// next flush.
+//
+// # Invariants
+//
+// The specification is the relay contract, sections 8, 12.4 (R324 to R329) and 15, and the
+// contract of the delay.
+//
+//   - FANOUT-1 (CORE-2): a subscription receives each selected entry once and in order
+//     (session order for replay, ingest order for live and Resume), or else a gap, shed
+//     events or a disconnection is reported. A subscription whose replay is interrupted
+//     receives nothing more. A member in CatchUp skips withdrawn entries without a report.
+//   - FANOUT-2 (CORE-4): no step holds up the loop. A set checks the clock every LookWrites
+//     writes, every few hundred selectors, after each compressed unit, and after each step of
+//     catching up. Iterating over the members that are behind copies no list.
+//   - FANOUT-3 (CORE-5): a member's memory is bounded. It holds at most HardBytes plus one
+//     event, one step of catching up and one page of a snapshot; SoftBytes of other frames;
+//     one cursor per session in a Resume; 2,048 positions, of which it reports 1,024; and 256
+//     ended subscriptions that wait for their last events. Queueing a frame takes constant
+//     time.
+//   - FANOUT-4 (CORE-7): an event that is not droppable is delivered, or the member is
+//     disconnected and its owner notified. For each subscription and session, Delivered
+//     returns the last event that was at least partly written, because a partly written
+//     frame is always finished.
+//   - FANOUT-5: a peer receives a compressed unit from its first frame on, with no frame
+//     skipped and no other compressed data in between. A unit holds only frames that each of
 //     its recipients may see.
-//   - FANOUT-6: a group has at most one open and one sealed batch. Matching waits
-//     while an open one is full and may take no surplus, or one is a quarter of the
-//     window behind.
-//   - FANOUT-7: a mirror's queued entries are dropped before its member is shed,
-//     paced or cut, and those in the log never keep a blocked member from skimming.
-//     Its frames may pass events, but never each other.
-//   - FANOUT-8: a member that keeps more than OrdinaryBytes is charged to its owner's
-//     account until it ends. Equal lists of subscriptions are charged once.
-//   - FANOUT-9: each distance of members in CatchUp, the checks for stalls and skimming
-//     each go first at least once in eight rounds of chores. Within a distance, accounts
-//     take turns, and an account's members are fed in the order of their arrival.
+//   - FANOUT-6: a group has at most one open batch, which collects events, and one sealed
+//     batch, which is being written. Matching stops while an open batch is full and may not
+//     overflow, or while the log has advanced by a quarter of its capacity since some unsent
+//     batch was opened.
+//   - FANOUT-7: a mirror's queued updates are dropped before its member loses an event,
+//     leaves its group or is disconnected. Its updates in the log never keep a blocked
+//     member's cursor from advancing. Its frames may overtake events, but never each other.
+//   - FANOUT-8: a member that uses more than OrdinaryBytes is charged to its owner's account
+//     until it ends. Equal lists of subscriptions are charged once.
+//   - FANOUT-9: no low-priority work starves. Each kind (catching up from each distance,
+//     checking for stalls, skipping unmatched entries) runs first in at least one round of
+//     eight. Within a distance, accounts take turns, and an account's members are served in
+//     the order of their arrival.
 //
-// Surprises:
+// Some consequences are easy to miss:
 //
-//   - A batch of one frame is the entry's own bytes, so Batch.bytes must not be
-//     reused.
-//   - A member that joins a group, or gets a reply, needs only the later records
-//     of the group's open batch. It gets those in a batch of its own.
-//   - A member that leaves goes back to the first record that it has not got. Its
-//     slot is a tombstone until the sealed batch is written.
-//   - A lagging member is still matched with its group; it has only left the
-//     batch.
+//   - A batch of one frame uses the entry's own bytes, so Batch.bytes must not be reused.
+//   - A member that has just joined, or was sent events early for the sake of a reply, needs
+//     only the later records of its group's open batch. It gets those in a batch of its own.
+//   - A member that leaves its group resumes at the first record that it has not received.
+//     Its slot in the group stays, empty, until the sealed batch is written.
 //
-// Rejected designs:
+// # Rejected designs
 //
-//   - Positions per connection and delivery: 10,000 map writes for one event.
-//   - Sending a whole group's waiting events for one member's reply: one client
-//     could end the delay of 255 others.
-//   - A cursor per subscription: two subscriptions of a connection would lose
-//     ingest order (R193).
-//   - Continuing an overtaken reader without a Cursor from the session buffers:
-//     events without a sequence are not buffered and would vanish (CORE-7).
-//   - A Bloom filter of each loop's keys: keys could not be removed, and the
-//     exact table causes under 1 % of the waiting for locks.
+//   - Recording each connection's position at each delivery: one event would cause 10,000
+//     map writes. The group records it once instead.
+//   - Sending a whole group's delayed events when one member needs a reply: one client could
+//     end the delay of 255 others.
+//   - A cursor for each subscription: the events of a connection's subscriptions would no
+//     longer be in ingest order (R193).
+//   - Continuing from the session buffers when the log overtakes a member without a Cursor:
+//     events without a sequence number are not buffered, and would vanish (CORE-7).
+//   - A Bloom filter of each loop's keys in the Waker: keys could not be removed, and the
+//     exact table causes under 1 % of the time spent waiting for locks.
+//
+// # Where to change what
+//
+//	the path of an event, the order of work in a turn  turn.go: Set.Drain
+//	which loops are woken                              wake.go: router
+//	which groups get an entry                          matcher.go: matcher; index.go
+//	which members share a group                        group.go: appendGroupKey
+//	when a batch is written, and its priority          scheduler.go: scheduler.schedule
+//	how long a loop sleeps between flushes             scheduler_sleep.go: flushSleep
+//	when publishers are held back                      scheduler_backpressure.go
+//	which member catches up next                       catchup.go: catchUp, distance
+//	what a new subscriber is replayed                  catchup_replay.go: Member.feedStep
+//	when a consumer counts as stalled                  slow.go: slowConsumers
+//	when events are shed or a consumer is dropped      slow_queue.go: Member.enqueue;
+//	                                                   slow_selfpaced.go: Member.queueStalled
+//	the default limits                                 set.go: Limits
+//	joining, leaving and disconnecting                 join.go
+//	the positions reported at a disconnection          delivered.go: Member.Delivered
+//	snapshots and their updates                        snapshot.go: snapshots; mirror.go
+//	what memory is charged                             memory.go: memory
+//	the order of replies and events                    reply.go; output.go: Output
+//	when and how batches are compressed                compress.go: compressor
 package fanout

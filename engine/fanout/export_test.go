@@ -6,11 +6,11 @@ const MaxPositions = maxPositions
 // Replaying tells whether m has to replay something.
 func (m *Member) Replaying() bool { return m.tasks != nil }
 
-// Behind tells whether m owes its peer something.
+// Behind tells whether m has something left to send.
 func (m *Member) Behind() bool { return m.behind() || m.selfPaced }
 
-// Endings returns how many subscriptions of m have ended and are still owed
-// something.
+// Endings returns how many subscriptions of m have ended and still have
+// events to deliver.
 func (m *Member) Endings() int { return len(m.subs) - m.Subs() }
 
 // UnsentBatches returns the identities of the batches that m's output holds.

@@ -209,7 +209,7 @@ func BenchmarkLaggards(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/(members*events), "ns/delivery")
 }
 
-// BenchmarkReturn brings one of a crowd through 60,000 entries of the log, of which
+// BenchmarkReturn brings one of many members through 60,000 entries of the log, of which
 // it selects six.
 func BenchmarkReturn(b *testing.B) {
 	b.ReportAllocs()

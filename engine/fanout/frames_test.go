@@ -17,7 +17,7 @@ func framesOf(sizes ...int) (batch []byte, frames [][]byte) {
 }
 
 // The frames that the kernel took, and one more, are accepted; the rest of that
-// one is owed, and nothing else.
+// one is expected, and nothing else.
 func TestSendFrames(t *testing.T) {
 	f := func(room, accepted int, unsent int64) {
 		t.Helper()
@@ -26,14 +26,14 @@ func TestSendFrames(t *testing.T) {
 		o.Init(s)
 		batch, frames := framesOf(3, 1, 5)
 		if got := o.SendFrames(batch, frames); got != accepted || o.UnsentBytes() != unsent {
-			t.Fatalf("room %d: %d accepted and %d owed, want %d and %d", room, got, o.UnsentBytes(), accepted, unsent)
+			t.Fatalf("room %d: %d accepted and %d unsent, want %d and %d", room, got, o.UnsentBytes(), accepted, unsent)
 		}
 		if o.TakenBytes() != int64(min(room, len(batch))) {
 			t.Errorf("room %d: %d bytes taken", room, o.TakenBytes())
 		}
 		if unsent > 0 {
 			if got := o.SendFrames(batch, frames); got != 0 {
-				t.Errorf("room %d: %d were accepted while bytes are owed", room, got)
+				t.Errorf("room %d: %d were accepted while bytes are unsent", room, got)
 			}
 		}
 		clear(batch) // it was borrowed
@@ -91,7 +91,7 @@ func TestSendFramesEdges(t *testing.T) {
 	batch, frames := framesOf(3, 4)
 	for range 2 {
 		if n := o.SendFrames(batch, frames); n != 2 || !o.Dead() || o.UnsentBytes() != 0 {
-			t.Errorf("%d accepted, dead %v, %d owed", n, o.Dead(), o.UnsentBytes())
+			t.Errorf("%d accepted, dead %v, %d unsent", n, o.Dead(), o.UnsentBytes())
 		}
 	}
 	if broken.writes != 1 {
@@ -136,7 +136,7 @@ func TestSendFramesAnyRoom(t *testing.T) {
 			}
 			sent += n
 			if unsent := o.UnsentBytes(); n > 0 && unsent > int64(len(frames[sent-1])) {
-				t.Fatalf("seed %d: %d bytes are owed", seed, unsent)
+				t.Fatalf("seed %d: %d bytes are unsent", seed, unsent)
 			}
 		}
 		if !bytes.Equal(s.got.Bytes(), batch) {

@@ -8,9 +8,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Group is the live members of one loop that have equal subscription lists and
-// codings, or some hundred of them if they have a delay. One match and one batch
-// serve them all. Owned by the loop.
+// Group is the live members of one loop that have equal subscriptions and equal compression.
+// An entry is matched once for all of them, and they are all written the same batch. If the
+// subscriptions have a delay, a group has at most delayedMembers members, and further ones
+// form another group. Owned by the loop.
 type Group struct {
 	key     string
 	subs    []*Sub  // from the first member; only selector and form matter
@@ -23,10 +24,10 @@ type Group struct {
 	lagging int // members whose output or queue is not empty
 	indexed []*IndexItem[groupSub]
 
-	n    uint64 // ordinal of the next record
+	n    uint64 // number of the next record; see Record.n
 	last positions[groupPosKey]
 
-	prev, next *Group // in the ring of groups with this key
+	prev, next *Group // in the circular list of groups with this key
 
 	open   *unsentBatch // collects matches; nil if there are none
 	sealed *unsentBatch // is being written; nil if none is
@@ -80,8 +81,9 @@ func (g *Group) record(e *stream.Entry, sub uint16) Record {
 	return r
 }
 
-// build concatenates the frames of b into one run of bytes. A batch of one frame
-// is the entry's own bytes. A batch to be encoded starts empty.
+// build concatenates the frames of the records of b into its bytes. A batch of one frame uses
+// the entry's own bytes without a copy. A batch that needs encoding is left empty, for
+// encodeGroup to fill.
 func (g *Group) build(b *Batch) {
 	if g.coding.encodes(g.compress) {
 		b.bytes = b.buf[:0]
@@ -105,8 +107,9 @@ func (b *Batch) appendFrames(recs []Record, subs []*Sub) {
 	}
 }
 
-// lagBatch is runQueue.build with a cache: lagging members that start at the
-// same record and have skipped none share the batch.
+// lagBatch takes the next batch from q, the queue of a lagging member. It is runQueue.build
+// with a cache: members whose queues start at the same record, and have no gaps, share one
+// batch.
 func (g *Group) lagBatch(q *runQueue, maxBytes int) *Batch {
 	if g.recent == nil {
 		g.recent = new(recentBatches)
@@ -150,8 +153,9 @@ func (q *runQueue) build(subs []*Sub, c *Coding, maxBytes int) *Batch {
 	return b
 }
 
-// holds reports whether q begins with exactly the records of b. Ordinals only
-// rise, so if b skips none, it is enough to compare the length and the last one.
+// holds reports whether q begins with exactly the records of b, given that their first records
+// are equal. Record numbers only rise, so if those of b are consecutive, it is enough to
+// compare the last one.
 func (q *runQueue) holds(b *Batch) bool {
 	n := len(b.recs)
 	if q.count < n {
@@ -175,7 +179,8 @@ func (q *runQueue) popRecords(n int) {
 	}
 }
 
-// leave removes m. While a batch is being written, its slot becomes a tombstone.
+// leave removes m. While a batch is being written, the other members must keep their indexes,
+// so the slot is set to nil (a tombstone) and compact removes it later.
 func (g *Group) leave(m *Member) {
 	m.setLagging(false)
 	if g.sealed != nil {
@@ -217,8 +222,8 @@ func (g *Group) leastRank() rank {
 	return rankRoutine
 }
 
-// unserved returns the records that the group of a live member counts, and that
-// the member has not got yet: those of the sealed batch and of the open one.
+// unserved returns the records that have been matched for a live member's group, but not yet
+// handed to the member: those in the group's sealed batch, and those in its open one.
 func (m *Member) unserved() (sealed, open []Record) {
 	if p := m.group.sealed; p != nil && int(m.place) >= p.next {
 		sealed = recordsFrom(p.batch.recs, m.cursor)

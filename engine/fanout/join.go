@@ -72,9 +72,11 @@ func (s *Set) deactivateIfEmpty() {
 	}
 }
 
-// cut ends m for reason c and tells its owner.
+// disconnect ends m for the reason c, and tells its owner, which closes the connection.
 func (s *Set) disconnect(m *Member, c DisconnectReason) { s.disconnectUndoing(m, c, nil) }
 
+// disconnectUndoing is disconnect in the middle of a batch. undo lists the batch's records
+// that m will not receive, so that Delivered does not report them.
 func (s *Set) disconnectUndoing(m *Member, c DisconnectReason, undo []Record) {
 	if m.state == stateEnded {
 		return
@@ -88,7 +90,7 @@ func (s *Set) disconnectUndoing(m *Member, c DisconnectReason, undo []Record) {
 	m.replies, m.lag = nil, nil
 }
 
-// endOnPanic, when deferred, recovers from a panic and ends g.
+// endOnPanic, when deferred, recovers from a panic and disconnects the members of g.
 func (s *Set) endOnPanic(g *Group) {
 	if r := recover(); r != nil {
 		s.lp.CountPanic(r)
@@ -96,7 +98,7 @@ func (s *Set) endOnPanic(g *Group) {
 	}
 }
 
-// endGroup cuts all members of g.
+// endGroup disconnects all members of g.
 func (s *Set) endGroup(g *Group, c DisconnectReason) {
 	for _, m := range slices.Clone(g.members) {
 		if m != nil {
@@ -105,8 +107,8 @@ func (s *Set) endGroup(g *Group, c DisconnectReason) {
 	}
 }
 
-// overrun ends all live members because the log has overtaken the loop's
-// cursor. Callers of Append must prevent this.
+// overrun disconnects all live members, because the log has discarded entries that the loop
+// had yet to match. Whoever appends to the log must prevent this by watching Reached.
 func (s *Set) overrun() {
 	// Move the cursor first: ending the last member deactivates the set, which
 	// must not appear to be behind afterwards.

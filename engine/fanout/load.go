@@ -30,9 +30,10 @@ func (s *Set) eachBehind(limit int, f func(*Member)) (count int) {
 	return int(int64(count)*int64(s.slow.watched.len())/int64(max(seen, 1))) + s.catchUp.members.len()
 }
 
-// SampleCursors calls f for each subscription with a Cursor whose member catches up. reached is
-// the entry that it has got to, or nil if its Archive has its place. Of many thousands, it visits
-// those that have been behind longest, and returns how many each call stands for. Loop only.
+// SampleCursors calls f for each subscription with a Cursor whose member is catching up.
+// reached is the entry that the subscription has got to, or nil if only its Archive knows the
+// place. If many thousands are catching up, it visits those that have been behind longest.
+// weight is how many members each visited one represents. Loop only.
 func (s *Set) SampleCursors(f func(a Archive, reached *stream.Entry)) (weight float64) {
 	seen := s.catchUp.members.oldest(backlogSample, func(m *Member) {
 		sub := m.cursorSub()
@@ -98,8 +99,9 @@ func (m *Member) unread() int64 {
 // Limits returns the limits in force. Any goroutine.
 func (s *Set) Limits() Limits { return s.limits }
 
-// ObserveDelay records the age of a pass's oldest event at its last write, less
-// the wait that was planned for it. Protocols that run their own passes call it too. Loop only.
+// ObserveDelay records the latency of one pass of writes: the age of its oldest event at the
+// last write, minus any delay that the subscriber asked for. Protocols that write to their
+// subscribers without the Set call it too. Loop only.
 func (s *Set) ObserveDelay(d time.Duration) {
 	s.timings.delays.observe(d)
 	s.timings.longestDelay = max(s.timings.longestDelay, d)

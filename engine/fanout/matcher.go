@@ -92,8 +92,8 @@ func (mt *matcher) endStep(p stream.Pos) {
 	mt.setCursor(p)
 }
 
-// lookup returns the candidates for e. If the event panics when asked for its
-// keys, they are the subscriptions that need no key.
+// lookup returns the subscriptions that may match e. If the event panics when asked for its
+// keys, it returns only those that are tried on every event.
 func (mt *matcher) lookup(e *stream.Entry) (candidates []groupSub) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -104,9 +104,10 @@ func (mt *matcher) lookup(e *stream.Entry) (candidates []groupSub) {
 	return mt.candidates(e)
 }
 
-// activate makes the loop follow the log and returns the position from which a
-// subscription registered now is live. The order matters: an append that is not
-// in the replay sees the flag and rings.
+// activate makes the loop follow the log, and returns the position from which a subscription
+// that is registered now gets live entries. It sets the active flag before it reads that
+// position. So whoever appends an entry that is too late for the replay sees the flag, and
+// wakes the loop.
 func (mt *matcher) activate() stream.Pos {
 	if mt.active.Load() {
 		return mt.log.Next()
@@ -172,8 +173,9 @@ func (mt *matcher) candidates(e *stream.Entry) []groupSub {
 	return mt.index.Lookup(e.Event)
 }
 
-// announce tells the router that it was added to the index or removed from it.
-// Entries routed earlier did not see a new item, so the set reads them itself.
+// announce tells the router that the item it was added to the index or removed from it.
+// Entries that were routed earlier were not compared with a new item's keys, so the matcher
+// must look at those entries itself.
 func (mt *matcher) announce(it *IndexItem[groupSub], added bool) {
 	r := mt.router
 	if r == nil {
@@ -204,7 +206,8 @@ func (mt *matcher) announce(it *IndexItem[groupSub], added bool) {
 	}
 }
 
-// servedUpTo returns the position up to which a live member was served.
+// servedUpTo returns the position before which a live member has been handed every entry that
+// it selects.
 func (mt *matcher) servedUpTo(m *Member) stream.Pos {
 	switch sealed, open := m.unserved(); {
 	case len(sealed) > 0:
@@ -215,8 +218,9 @@ func (mt *matcher) servedUpTo(m *Member) stream.Pos {
 	return mt.cursor
 }
 
-// undeliveredFrom returns the first position before h that a live member may still be
-// owed, or else h. A sleeping loop's cursor can be far behind that.
+// undeliveredFrom returns the first position before h whose entry may still have to be
+// delivered to a live member, or h if there is none. It consults the router, because the
+// cursor of a loop that was not woken can be far behind without anything being undelivered.
 func (mt *matcher) undeliveredFrom(m *Member, h stream.Pos) stream.Pos {
 	p, _ := mt.skip(mt.servedUpTo(m), h)
 	return p
@@ -247,7 +251,7 @@ func (mt *matcher) addMember(m *Member) (created bool) {
 	return created
 }
 
-// newGroup adds an empty group for the subscriptions of m, whose key is s.key.
+// newGroup adds an empty group for the subscriptions of m, whose key is in mt.key.
 func (mt *matcher) newGroup(m *Member) *Group {
 	g := &Group{key: string(mt.key), coding: m.coding(), subs: slices.Clone(m.subs)}
 	for i, sub := range g.subs {

@@ -5,13 +5,13 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Cut is why a member was ended by the engine.
+// DisconnectReason says why the engine ended a member.
 type DisconnectReason uint8
 
 // Reasons for ending a member.
 const (
-	DisconnectHardLimit DisconnectReason = iota + 1 // it owes its peer more than HardBytes
-	DisconnectOverrun                               // the log no longer holds what it is owed
+	DisconnectHardLimit DisconnectReason = iota + 1 // more than HardBytes are unsent
+	DisconnectOverrun                               // the log has discarded entries that it had yet to read
 	DisconnectPanic                                 // serving it failed inside the relay
 )
 
@@ -27,8 +27,8 @@ func (c DisconnectReason) String() string {
 	return "none"
 }
 
-// Owner is the connection that a member delivers to, as the fan-out core sees
-// it. It is called on the loop, and only for lag, overrun and close.
+// Owner is the connection that a member delivers to, as this package sees it. Its methods are
+// called on the loop, and never for an ordinary live event.
 type Owner interface {
 	// AppendGap appends a frame saying that the session's replay continues at
 	// earliest because older entries are gone.
@@ -41,8 +41,8 @@ type Owner interface {
 	// Finished is called when Member.Finish completes. Queued frames still have to
 	// be written.
 	Finished()
-	// Cut is called when the engine has ended the member. The output still holds
-	// its unsent frames, and Delivered still works.
+	// Cut is called when the engine has disconnected the member. The output still holds its
+	// unsent frames, and Delivered still works.
 	Cut(DisconnectReason)
 }
 
@@ -111,7 +111,8 @@ type Plan struct {
 	// Permit, when set, hides sessions from gap frames and from Resume.
 	Permit Permit
 	// Candidates, if set, let All and Resume skip entries of the buffers. They are like the
-	// selector's, but need not tell one source from another. Shared, immutable.
+	// result of Selector.Candidates, but may leave out keys that only distinguish one of
+	// Sources from another. Shared, immutable.
 	Candidates [][]uint64
 }
 
@@ -132,9 +133,9 @@ const (
 
 const never = ^stream.Pos(0)
 
-// maxEnding limits how many ended subscriptions of a lagging member may wait
-// for their last events. Further ones end immediately, so a peer that keeps
-// replacing subscriptions without reading uses bounded memory (FANOUT-3).
+// maxEnding limits how many ended subscriptions of a lagging member may wait for their last
+// events. Further ones end immediately, so a peer that keeps replacing subscriptions without
+// reading uses bounded memory (FANOUT-3).
 const maxEnding = 256
 
 // Member is one connection's delivery state. Owned by its loop; all methods are
@@ -161,7 +162,7 @@ const maxEnding = 256
 //  5. Event 8 arrives. B is still matched with its group, but only queues the
 //     Record (enqueue). When the socket drains, Writable sends the last 50 bytes
 //     of 7, and then 8. Had the queue passed HardBytes, B would have returned to
-//     CatchUp (pace) or, if stalled, been cut.
+//     CatchUp (switchToLog) or, if stalled, been disconnected.
 //  6. Event 9 arrives, and B adds a subscription before it is matched. B leaves
 //     the group with cursor 9; the new subscription starts at 10. B reads 9 for
 //     the old subscription only, sends the acknowledgement, and joins the group
@@ -169,8 +170,8 @@ const maxEnding = 256
 //
 // engine/simloop/testdata/member-example.txt runs these steps.
 //
-// Most members are live with nothing pending, so the state that only the others
-// need is behind pointers that are usually nil.
+// Most members are live with nothing unsent, so the state that only the others need is behind
+// pointers that are usually nil.
 type Member struct {
 	// Immutable after construction.
 	set    *Set
@@ -181,14 +182,14 @@ type Member struct {
 	// Owned by the loop.
 	state     state
 	replays   bool        // CatchUp: the first task has begun
-	queued    bool        // in set.ready
-	waiting   bool        // in set.waiting or set.unparked
+	queued    bool        // in catchUp.ready
+	waiting   bool        // in catchUp.waiting or catchUp.released
 	lags      bool        // Live: counted in group.lagging
-	selfPaced bool        // CatchUp: left its group with a full queue; subs are unchanged
-	watched   bool        // in set.watched
+	selfPaced bool        // CatchUp: left its group because its queue was full; see switchToLog
+	watched   bool        // in slowConsumers.watched
 	place     int32       // Live: in group.members
 	answers   bool        // Live: a reply or Finish waits for the group's next batch
-	mirror    mirrorState // unless mirrorNone, it is in set.mirrors
+	mirror    mirrorState // unless mirrorNone, it is in snapshots.mirrors
 	group     *Group      // Live
 	subs      []*Sub      // unchanged while the member is live
 	cursor    stream.Pos  // CatchUp: next position of the log to read; Live: it needs no earlier record
@@ -200,7 +201,7 @@ type Member struct {
 	tasks   *task  // CatchUp: pending replays, the current one first
 	filling *Batch // what is being read, not yet handed to the output
 
-	lag    *lag         // what is owed and not in the output; nil when nothing is
+	lag    *lag         // the records queued behind the output; nil if there are none
 	former *formerGroup // nil while it is live
 
 	// base holds the positions not shared with the group: those from replay and
@@ -224,7 +225,7 @@ type lag struct {
 	reported int64 // how many of shed the peer knows about
 	dropped  map[groupPosKey]shedAt
 
-	eventBytes int64 // that were queued beside a mirror that follows; see eventsPileUp
+	eventBytes int64 // of events queued while the member has a mirror; see eventsPileUp
 }
 
 // shedAt records a subscription's position in a session before shedding began,
@@ -251,8 +252,8 @@ func (s *Set) InitMember(m *Member, out *Output, owner Owner, finite bool) {
 	m.finite = finite
 }
 
-// QueuedBytes returns Q: the bytes accepted for the connection and not handed
-// to the kernel.
+// QueuedBytes returns the bytes that were accepted for the connection but not yet written to
+// the kernel. SoftBytes and HardBytes limit this number.
 func (m *Member) QueuedBytes() int64 {
 	n := m.out.UnsentBytes()
 	if m.lag != nil {
@@ -275,7 +276,7 @@ func (m *Member) eventBytes() (n int64) {
 	return n
 }
 
-// Live reports whether the member is in a group and owes nothing.
+// Live reports whether the member is in a group and has nothing unsent.
 func (m *Member) Live() bool { return m.state == stateLive && !m.behind() }
 
 // Finite reports whether the member ends with its replay.
@@ -292,7 +293,8 @@ func (m *Member) Subs() int {
 	return n
 }
 
-// behind reports whether something is owed, so that new entries have to queue.
+// behind reports whether the member has unsent bytes or records, so that new entries have to
+// queue behind them.
 func (m *Member) behind() bool { return m.out.unsent != nil || m.records() > 0 }
 
 // records returns how many records wait behind the output.
@@ -344,8 +346,8 @@ func (m *Member) Close() {
 	m.filling = nil
 }
 
-// StopLive ends replay and live delivery: what is queued stays owed, nothing is
-// added (R461, R462).
+// StopLive ends replay and live delivery. What is already queued will still be sent, but
+// nothing is added (R461, R462).
 func (m *Member) StopLive() { m.detach(nil) }
 
 // Finish serves the member everything now in the log, so that it misses no

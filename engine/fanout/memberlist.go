@@ -3,9 +3,10 @@ package fanout
 // spareItems bounds the free list of a memberList.
 const spareItems = 1024
 
-// memberList holds a value for some members, in the order of their arrival. A round
-// visits them over as many turns as it needs, without a copy, while they come and
-// go. The zero value is empty. Owned by the loop.
+// memberList maps some members to a value, and keeps them in the order in which they were
+// added. A round is one iteration over the list. It can be spread over many turns of the loop
+// without copying the list, even while members are added and removed. The zero value is empty.
+// Owned by the loop.
 type memberList[V any] struct {
 	items       map[*Member]*memberItem[V]
 	first, last *memberItem[V]

@@ -8,16 +8,19 @@ import (
 )
 
 const (
-	// OrdinaryBytes is what a member may keep for its subscriptions without a charge.
-	// The limit on connections bounds that, and such a member needs no bill.
+	// OrdinaryBytes is how much memory a member may use for its subscriptions without being
+	// charged. The limit on connections already bounds that much for each, and most members
+	// then need no bookkeeping.
 	OrdinaryBytes = 16 << 10
-	// ordinaryReplyBytes is the same for output that is not events, which includes a
-	// page of a snapshot.
+	// ordinaryReplyBytes is how much unsent output other than events a member may have without
+	// being charged. It has room for a page of a snapshot.
 	ordinaryReplyBytes = 128 << 10
 
-	// keyBytes is a key in the index and in the router, with maps that are half full.
+	// keyBytes estimates the memory of one key in the index and in the router, with maps that
+	// are half full.
 	keyBytes = 136
-	// subBytes is a Sub, its owner's data, and its place in a group and the index.
+	// subBytes estimates the memory of a Sub, its owner's data, and its place in a group and
+	// in the index.
 	subBytes = 400
 )
 
@@ -73,27 +76,29 @@ type Sized interface {
 	Size() (bytes, keys int)
 }
 
-// PayingOwner is an Owner whose member is charged to an account (FANOUT-8). The engine
-// refuses no subscription: the owner asks its account before it subscribes. Equal
-// selectors are charged once, so the owner should make large ones share their memory.
+// PayingOwner is an Owner whose member's memory is charged to an account (FANOUT-8). The
+// engine never refuses a subscription, so the owner must check its account before it
+// subscribes. Equal selectors are charged only once, so the owner should make sure that large
+// equal ones really share their memory.
 type PayingOwner interface {
 	Owner
 	// Account returns the same account each time.
 	Account() *share.Account
 }
 
-// bill is what a member is charged.
+// charge is the memory, in bytes, that one member is charged to its owner's account.
 type charge struct {
 	account  *share.Account
 	own      int64       // for its Subs and replays
 	replies  int64       // for output that is not events
-	list     *listCharge // nil while its subscriptions are ordinary
+	list     *listCharge // nil while its subscriptions take at most OrdinaryBytes
 	retained Selector
 }
 
-// listCharge is the charge for a list of subscriptions, which stands for their group.
-// It does not wait for the group, so that members in CatchUp cannot overdraw the account
-// by joining.
+// listCharge is the memory charge for one list of subscriptions, shared by the members of an
+// account that have equal lists. It pays for the group that they will form. It is made when
+// they subscribe, not when they join the group, or else members that are still catching up
+// could overdraw the account later.
 type listCharge struct {
 	key     listKey
 	bytes   int64
@@ -131,8 +136,9 @@ func (m *Member) SizeBytes() int64 {
 	return own + list
 }
 
-// Retain charges the member for a selector that its owner keeps for mirrors, also while
-// none has started. It replaces the earlier one; s may be nil.
+// Retain charges the member for a selector that its owner keeps in order to start mirrors. The
+// charge applies even while no mirror is running. s replaces the selector of an earlier call,
+// and may be nil.
 func (m *Member) Retain(s Selector) {
 	if b := m.set.memory.chargeOf(m); b != nil {
 		b.retained = s
@@ -148,8 +154,9 @@ func (b *charge) waitingSelector(m *Member) Selector {
 	return b.retained
 }
 
-// measure returns the bytes that only m has, and those that equal members share.
-// waiting may be nil.
+// measure estimates the memory of the member's subscriptions and replays. own is what only
+// this member uses, and list is what it shares with members that have equal subscriptions.
+// waiting is a retained selector to include, or nil.
 func (m *Member) measure(waiting Selector) (own, list int64) {
 	if m.state == stateEnded {
 		return 0, 0
@@ -170,8 +177,8 @@ func (m *Member) measure(waiting Selector) (own, list int64) {
 	return own, list
 }
 
-// meter updates the charge for the member's subscriptions. Call it when they have grown,
-// and when the member comes to rest or ends.
+// meter updates the charge for the subscriptions of m. Call it when they have grown, and when
+// the member becomes live or idle, or ends.
 func (mem *memory) meter(m *Member) {
 	b := mem.charges[m]
 	waiting := b.waitingSelector(m)
@@ -226,8 +233,9 @@ func (mem *memory) leaveList(l *listCharge) {
 	}
 }
 
-// meterReplies updates the charge for output that is not events, and drops a bill that
-// has become empty. It returns the account if it charges anything.
+// meterReplies updates the charge for the member's unsent frames that are not events, and
+// removes a charge that has become empty. It returns the account if those frames are charged
+// to it, and otherwise nil.
 func (mem *memory) meterReplies(m *Member) *share.Account {
 	bytes := m.QueuedBytes() - m.eventBytes()
 	b := mem.charges[m]
@@ -250,14 +258,16 @@ func (mem *memory) meterReplies(m *Member) *share.Account {
 	return nil
 }
 
-// limitReplies cuts a member that leaves many replies unread while its account has no room.
+// limitReplies disconnects a member that leaves many replies unread while its account has no
+// room.
 func (m *Member) limitReplies() {
 	if account := m.set.memory.meterReplies(m); account != nil && !account.Admit() {
 		m.set.disconnect(m, DisconnectHardLimit)
 	}
 }
 
-// bill returns the member's bill, which may be new, or nil if its owner does not pay.
+// chargeOf returns the charge of m, which it creates if necessary. It returns nil if the owner
+// is not a PayingOwner.
 func (mem *memory) chargeOf(m *Member) *charge {
 	if b := mem.charges[m]; b != nil {
 		return b

@@ -7,14 +7,15 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Mirror is a subscription to a state: a snapshot, and then the entries of the log
-// that change it. A newer snapshot can replace any number of those entries, so
-// they never cost the member an event or its connection (FANOUT-7).
+// Mirror is a subscription to a state, such as a table of rows: first a snapshot, and then the
+// entries of the log that update it. A newer snapshot can replace any number of updates. So if
+// the member falls behind, updates are dropped first, and they never cause an event to be shed
+// or the member to be disconnected (FANOUT-7).
 //
-// The member's other subscriptions stay live while it loads the snapshot. The
-// mirror then reads the log by itself up to its end, and becomes one of them.
-// If events pile up, it goes back to reading by itself, and passes them (ahead.go).
-// Its entries are neither Sequenced nor Droppable. Owned by the loop.
+// The member's other subscriptions stay live while the snapshot is sent. The mirror then reads
+// the log by itself up to its end, and becomes an ordinary subscription. If events pile up for
+// the member, the mirror reads by itself again, so that its updates overtake them
+// (mirror_ahead.go). Its entries are neither Sequenced nor Droppable. Owned by the loop.
 type Mirror struct {
 	Selector    Selector // applies to the snapshot and to the log
 	Form        stream.Form
@@ -25,8 +26,8 @@ type Mirror struct {
 	End      []byte      // the frame after it; shared
 	Next     stream.Pos  // the first position that the snapshot does not reflect
 
-	// Lapsed is called if the mirror has ended because the member fell behind, once
-	// the member can take a new snapshot. It must not call the member.
+	// Lapsed is called when the mirror needs a new snapshot: it has ended because the member
+	// fell behind, and the member can now receive again. Lapsed must not call the member.
 	Lapsed func()
 
 	sub       Sub   // in Member.subs
@@ -43,8 +44,8 @@ const (
 	mirrorBegins              // Begin waits for earlier replies
 	mirrorLoads               // it sends the snapshot, and reads the log by itself
 	mirrorFollows             // it is in Member.subs
-	mirrorAhead               // it is still there, but selects nothing; it reads the log by itself
-	mirrorStale               // it is still there, but selects and reads nothing
+	mirrorAhead               // it is still in Member.subs, but selects nothing there; it reads the log by itself
+	mirrorStale               // it is still in Member.subs, but gets nothing, and needs a new snapshot
 )
 
 // StartMirror starts mi in place of the member's earlier mirror.
@@ -88,14 +89,17 @@ func (m *Member) renewMirror() {
 // loading reports whether the mirror can send a part of its snapshot now.
 func (m *Member) loading() bool { return m.hasToLoad() && !m.behind() }
 
-// hasToLoad is loading, whatever else the member has to send.
+// hasToLoad reports whether the mirror has a part of its snapshot, or of the updates since, to
+// send. Unlike loading, it ignores whether the socket is full.
 func (m *Member) hasToLoad() bool {
 	return (m.mirror == mirrorLoads || (m.mirror == mirrorBegins && m.replies.count() == 0)) &&
 		!m.out.dead && !m.finishing()
 }
 
-// load advances the mirror until the socket is full, it follows the log, or the
-// deadline passes. Unless d is far, it also stops after one page of a longer snapshot.
+// load advances the mirror until the socket is full, the mirror has become an ordinary
+// subscription, or the deadline passes. d is the queue that the member was taken from. Unless
+// that is distanceFar, load sends only one page of a longer snapshot, and requeues the member
+// so that nearer ones go first.
 func (m *Member) load(d distance, deadline time.Time) {
 	for mi := m.set.snapshots.mirrors[m]; m.loading(); {
 		begins := m.mirror == mirrorBegins
@@ -130,9 +134,11 @@ func (m *Member) stepMirror(mi *Mirror) (arrived bool) {
 	return false
 }
 
-// readChanges sends a page of what has changed since mi.Next, and reports whether that was
-// all. The mirror gives up if the log has overtaken it. One that has gone ahead has no queue
-// for queueable to measure, so it also gives up once a snapshot would have been shorter.
+// readChanges sends one page of the updates since mi.Next, and reports whether it has reached
+// the end of the log. The mirror needs a new snapshot if the log has overtaken it. A mirror
+// that has gone ahead of the member's events also needs one once the updates that it has read
+// exceed both SoftBytes and its snapshot's size. It queues nothing, so queueable cannot apply
+// that limit.
 func (m *Member) readChanges(mi *Mirror) (arrived bool) {
 	h, b := m.set.matcher.activate(), m.fill()
 	overtaken := false
@@ -164,7 +170,8 @@ func (m *Member) readChanges(mi *Mirror) (arrived bool) {
 	return false
 }
 
-// follow makes a subscription of a mirror that has reached the end of the log.
+// follow turns a mirror that has reached the end of the log into an ordinary subscription of
+// the member.
 func (m *Member) follow(mi *Mirror) {
 	m.beginChange(mi.Next)
 	mi.sub.from, mi.sub.until = mi.Next, never
@@ -172,16 +179,19 @@ func (m *Member) follow(mi *Mirror) {
 	m.proceed()
 }
 
-// lapse stops the mirror's delivery. The member keeps its group and its list of
-// subscriptions, on which shedding and pacing rely, until it is up to date.
+// needSnapshot drops the mirror's queued updates and stops delivering new ones. Once the
+// member has caught up, restoreMirror asks for a new snapshot. Until then the member keeps its
+// group and its list of subscriptions, because its queued records refer to that list by index.
 func (m *Member) needSnapshot() {
 	m.set.snapshots.mirrors[m].sub.from, m.mirror = never, mirrorStale
 	m.dropMirrored()
 }
 
-// queueable returns what a lagging member with a mirror may queue of b. The
-// mirror goes ahead once events pile up. Otherwise it lapses before any limit would apply
-// to events, or when a snapshot has become shorter than the queue.
+// queueable returns the part of b that a lagging member with a mirror may queue. The mirror's
+// updates are left out in two cases. If events pile up, the mirror goes ahead and reads the
+// log by itself. If the queue would exceed SoftBytes, the mirror gets a new snapshot later, so
+// that its updates never make the limits apply to events. A member that is still reading may
+// queue as much as a snapshot would take, up to HardBytes.
 func (m *Member) queueable(b *Batch) *Batch {
 	if m.mirror == mirrorFollows && m.eventsPileUp(b) {
 		m.goAhead(b.recs[0].entry.Pos())

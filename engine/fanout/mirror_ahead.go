@@ -2,21 +2,24 @@ package fanout
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// A member has one queue, so on a slow link a change of its mirror would wait behind all
-// the events before it. Instead, a mirror goes ahead of such a backlog: it takes nothing more
-// from the group, reads the log with its own cursor, and sends a page before each batch of
-// events. A mirror that loads its snapshot takes the same turns.
+// A member has one queue, so on a slow link an update of its mirror (R below) would wait
+// behind all the events (e) before it. Instead, a mirror goes ahead of such a backlog: it
+// takes nothing more from the group, reads the log with its own cursor, and sends a page
+// before each batch of events. A mirror that loads its snapshot alternates with events in the
+// same way.
 //
 //	log:     e1 e2 e3 e4 e5 e6 R1 e7 R2
 //	socket:  e1 e2 | R1 R2 | e3 e4 | e5 e6 | e7
 //
 // Events keep their order, and so do the mirror's frames. The member keeps its group and its
-// list of subscriptions, on which shedding and pacing rely. Once it is up to date, the mirror
-// follows the log again, without a new snapshot.
+// list of subscriptions, because its queued records refer to that list by index. Once the
+// member is up to date, the mirror becomes an ordinary subscription again, without a new
+// snapshot.
 
-// eventsPileUp counts the events of b, which a lagging member is about to queue, and reports
-// whether those of this lag exceed one batch. Until then the member can share the batches of
-// its group, as thousands do after a burst of changes.
+// eventsPileUp adds the events of b, which a lagging member is about to queue, to the count
+// for its current backlog. It reports whether they now exceed LagBytes. Below that, the mirror
+// does not go ahead, because sharing the group's batches is cheaper when thousands of members
+// lag briefly after a burst of changes.
 func (m *Member) eventsPileUp(b *Batch) bool {
 	if len(m.subs) == 1 {
 		return false
@@ -29,8 +32,9 @@ func (m *Member) eventsPileUp(b *Batch) bool {
 	return m.lag.eventBytes > int64(m.set.limits.LagBytes)
 }
 
-// goAhead makes a mirror that follows read the log by itself. It begins with the first of
-// its queued entries, which it drops, or else at next.
+// goAhead makes the member's mirror stop taking entries from the group, and read the log by
+// itself. The mirror's queued entries are dropped, and it starts reading at the first of them,
+// or at next if none was queued.
 func (m *Member) goAhead(next stream.Pos) {
 	if m.lag != nil {
 		m.lag.eventBytes = 0
@@ -47,8 +51,9 @@ func (m *Member) goAhead(next stream.Pos) {
 	m.dropMirrored()
 }
 
-// passCatchUp is called when a step of catching up has filled the socket. The mirror's next
-// page goes behind that step, and ahead of the others.
+// passCatchUp is called when a step of catching up has filled the socket. It queues the
+// mirror's next page right behind that step, so that the mirror need not wait for the rest of
+// the backlog.
 func (m *Member) passCatchUp() {
 	if m.mirror == mirrorFollows && len(m.subs) > 1 {
 		m.goAhead(m.cursor)
@@ -64,8 +69,9 @@ func (m *Member) giveMirrorTurn() {
 	}
 }
 
-// restoreMirror takes back a mirror that is ahead or has lapsed, when no events wait any more.
-// The first goes on from its cursor. The second gets a new snapshot in place of what it has missed.
+// restoreMirror returns a mirror that is ahead or stale to normal delivery, once no events are
+// waiting. One that is ahead continues from its own cursor. One that is stale gets a new
+// snapshot in place of the updates that it has missed.
 func (m *Member) restoreMirror() {
 	if m.mirror == mirrorStale {
 		m.renewMirror()

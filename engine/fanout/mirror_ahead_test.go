@@ -60,7 +60,7 @@ func TestARowPassesABacklogOfEvents(t *testing.T) {
 	}{
 		"in the queue":     {100, 1, nil},
 		"beyond SoftBytes": {400, 1, nil},
-		"paced":            {800, 1, nil},
+		"self-paced":       {800, 1, nil},
 		"of a subscription that has ended": {400, 1, func(_ *state, v *viewer) {
 			v.Member.Unsubscribe("a", []byte("[ack]"))
 		}},

@@ -156,7 +156,7 @@ func TestMirrorsConvergeAndCostNoEvent(t *testing.T) {
 		}
 	}
 	if renewals == 0 {
-		t.Error("no mirror has lapsed")
+		t.Error("no mirror has needed a new snapshot")
 	}
 }
 

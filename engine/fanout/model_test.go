@@ -23,7 +23,7 @@ type model struct {
 	byName  map[string]*stream.Entry
 	conns   []*modelConn
 	soft    int64
-	hard    int64 // bytes over which a member is cut
+	hard    int64 // bytes over which a member is disconnected
 }
 
 // modelConn is one connection as its peer knows it.
@@ -42,7 +42,7 @@ type modelConn struct {
 	stopped   bool // live delivery was stopped
 	stoppedAt int  // bytes received then
 	atStop    []fanout.Position
-	oldest    stream.Pos // of the log, when it was cut
+	oldest    stream.Pos // of the log, when it was disconnected
 }
 
 // modelReply is a frame that answers a request.
@@ -70,7 +70,7 @@ type modelSub struct {
 	walk
 }
 
-// owed is the replay of one session: what was held of it, and what is known of
+// expectedReplay is the replay of one session: what was held of it, and what is known of
 // how it went.
 type expectedReplay struct {
 	session   string

@@ -59,8 +59,9 @@ func (m *Member) EachSub(f func(*Sub)) {
 	}
 }
 
-// PassDurations returns how long passes took from the first read of the log to
-// the last write, including pauses for the reactor. Loop only.
+// PassDurations returns how long the loop's passes took. A pass lasts from a read of the log
+// until the batches that were then due are written, including the time that the loop spends on
+// its sockets in between. Loop only.
 func (s *Set) PassDurations() Durations { return s.timings.passes }
 
 // timings holds a set's measurements of latency.

@@ -4,7 +4,7 @@ import "slices"
 
 // Batch is a run of whole frames that goes to a socket in one write. It is
 // reference counted, and its bytes are immutable while it is shared. A pooled
-// batch returns to its Set with the last release. Owned by the loop.
+// batch returns to its pool with the last release. Owned by the loop.
 type Batch struct {
 	bytes []byte
 	ends  []uint32 // ends[i] is the end of frame i; empty when it is one frame
@@ -74,12 +74,13 @@ type Output struct {
 	dead   bool
 
 	streams bool   // tr is a *streamSink
-	coding  uint16 // 1 + the index in Set.codings; 0 for none
+	coding  uint16 // 1 + the index in compressor.codings; 0 for none
 
 	confirmed uint32 // see Confirm; modulo 4 GiB, so that it fits the padding
 }
 
-// owed is what the kernel has not taken yet: at least one byte.
+// unsentQueue holds the bytes of an Output that the kernel has not accepted yet. It is never
+// empty: an Output with nothing unsent has no queue.
 type unsentQueue struct {
 	segs   []segment
 	bytes  int64 // in segs
@@ -101,7 +102,8 @@ type Sink interface {
 // Init sets the transport. It is called once, before anything else.
 func (o *Output) Init(tr Sink) { o.tr = tr }
 
-// UnsentBytes returns the bytes that the kernel has not taken yet.
+// UnsentBytes returns the bytes that are queued in the output and not yet written to the
+// kernel.
 func (o *Output) UnsentBytes() int64 {
 	if o.unsent == nil {
 		return 0
@@ -121,7 +123,7 @@ func (o *Output) UnconfirmedBytes() uint32 { return uint32(o.taken) - o.confirme
 // Dead reports whether the transport has failed or was closed.
 func (o *Output) Dead() bool { return o.dead }
 
-// Send queues one frame behind everything owed and writes what the kernel
+// Send queues one frame behind everything unsent and writes what the kernel
 // takes. frame is shared from now on and must not change.
 func (o *Output) Send(frame []byte) {
 	if o.dead || len(frame) == 0 {
@@ -163,11 +165,10 @@ func (o *Output) SendBorrowed(frame []byte) {
 	o.push(&Batch{bytes: append([]byte(nil), frame...)}, n)
 }
 
-// SendFrames writes a batch if nothing is owed, and returns how many frames it
-// accepted: those fully written plus the next one, whose remainder it queues.
-// The caller keeps the others, so at most one frame is owed. batch is the
-// concatenation of frames and is borrowed until return. The frames must not be
-// empty and are shared from now on.
+// SendFrames writes a batch if the output has nothing unsent, and returns how many frames it
+// accepted: those fully written plus the next one, whose remainder it queues. The caller keeps
+// the others, so at most one frame is queued. batch is the concatenation of frames and is
+// borrowed until return. The frames must not be empty and are shared from now on.
 func (o *Output) SendFrames(batch []byte, frames [][]byte) (accepted int) {
 	if o.dead {
 		return len(frames)
@@ -295,7 +296,7 @@ func (o *Output) insert(at int, frame []byte, merge bool) (end int) {
 	return at + 1
 }
 
-// writeBatch writes b if nothing is owed and queues the remainder. It reports
+// writeBatch writes b if nothing is unsent and queues the remainder. It reports
 // whether all of b was written.
 func (o *Output) writeBatch(b *Batch) bool {
 	if o.dead {
@@ -333,7 +334,7 @@ func (o *Output) appendUnsent(s segment) {
 	q.count(s.b, s.end-s.off)
 }
 
-// count adds n bytes of b to what is owed.
+// count adds n bytes of b to the unsent bytes.
 func (q *unsentQueue) count(b *Batch, n int) {
 	q.bytes += int64(n)
 	if len(b.recs) > 0 {

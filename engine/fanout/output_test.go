@@ -53,7 +53,7 @@ func TestSmallFrames(t *testing.T) {
 		t.Errorf("%d bytes are held for %d", held, want.Len())
 	}
 	if o.UnsentBytes() != int64(want.Len()) {
-		t.Errorf("%d bytes owed, want %d", o.UnsentBytes(), want.Len())
+		t.Errorf("%d bytes unsent, want %d", o.UnsentBytes(), want.Len())
 	}
 	s.room = want.Len()
 	for range len(o.unsent.segs)/writesAtOnce + 1 {

@@ -70,7 +70,7 @@ type shape struct {
 	minMembers int
 
 	publishersWait bool // so batches may exceed BatchBytes
-	noisy          bool // the entries of some sessions are a flood
+	noisy          bool // the entries of some sessions come from a noisy publisher
 }
 
 // codingMixes are the codings of a run. The zero value is none.
@@ -174,7 +174,7 @@ func play(sh shape, ops []op) (err error) {
 	return nil
 }
 
-// finish lets every peer take what it is owed and checks everything.
+// finish lets every peer take what is unsent and checks everything.
 func (r *run) finish() error {
 	for _, c := range r.conns {
 		c.Socket.Room(simloop.Unlimited)
@@ -404,7 +404,7 @@ func report(t *testing.T, seed uint64, sh shape, ops []op, err error) {
 // TestProperty runs random interleavings of everything that can happen and
 // compares what the peers received with a naive model: every selected entry
 // exactly once and in order, replay before live, or a gap, a shed notice, or a
-// cut with the positions that the peer really has (FANOUT-1, FANOUT-4, R192, R193, R329,
+// disconnected with the positions that the peer really has (FANOUT-1, FANOUT-4, R192, R193, R329,
 // R420 to R430). Half of the runs use compression, and more use delays.
 // Covers R422, R424a, R712 and R1027.
 func TestProperty(t *testing.T) {

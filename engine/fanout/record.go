@@ -12,7 +12,7 @@ import (
 type Record struct {
 	entry   *stream.Entry
 	own     *Sub     // set during catch-up; nil in a group's record
-	n       uint64   // counts within a group, to detect equal runs
+	n       uint64   // numbers a group's records, so that equal queues can be recognised
 	prev    position // the subscription's previous position in this session
 	size    uint32   // bytes of the frame
 	sub     uint16   // index in the group's subscription list
@@ -53,8 +53,8 @@ type memberPosKey struct {
 	sub     *Sub
 }
 
-// maxPositions is how many of the most recent positions are reported when a
-// connection is cut (R430).
+// maxPositions is how many of the most recent positions are reported when a member is
+// disconnected (R430). It bounds the size of the closing frame, and the memory for positions.
 const maxPositions = 1024
 
 // positions holds the last entry per subscription and session. It keeps at
@@ -90,7 +90,7 @@ func (p positions[K]) prune() {
 	}
 }
 
-// run is a stretch of records that a lagging member is owed.
+// run is a sequence of records from one batch that are queued for a lagging member.
 type run struct {
 	recs  []Record
 	bytes int64 // before encoding
@@ -98,7 +98,8 @@ type run struct {
 	encoded *Batch
 }
 
-// runQueue is a FIFO of runs: references, never bytes.
+// runQueue is the queue of a lagging member: a FIFO of runs. It refers to records that the
+// group shares, and holds no copies of frames.
 type runQueue struct {
 	runs  []run
 	head  int

@@ -51,10 +51,10 @@ func (m *Member) await(h stream.Pos, frame []byte) {
 // maxReplies bounds the replies that wait for a batch, which takes milliseconds.
 const maxReplies = 1 << 14
 
-// isOverLimit reports whether the member must be cut for what it owes: more than
-// HardBytes or maxReplies. Replies are never dropped, so the cut stops a peer that
-// sends requests and never reads (R422). With pacing, events may fill the
-// queue, so other frames get SoftBytes on top.
+// isOverLimit reports whether the member must be disconnected for having more than HardBytes
+// or maxReplies unsent. Replies are never dropped, so this is what stops a peer that sends
+// requests and never reads (R422). If StallAfter is set, events alone may fill the queue of a
+// slow consumer up to HardBytes, so other frames are allowed SoftBytes on top.
 func (m *Member) isOverLimit() bool {
 	lim := &m.set.limits
 	q := m.QueuedBytes()
@@ -62,9 +62,9 @@ func (m *Member) isOverLimit() bool {
 	return m.state != stateEnded && (over || m.replies.count() >= maxReplies)
 }
 
-// Reply sends a frame that answers a request just processed: it follows every
-// entry ingested before, unless the connection replays or lags (R329). frame is
-// shared from now on.
+// Reply sends a frame that answers a request that was just processed. The frame follows every
+// entry that was ingested before the call, unless the member is replaying or lagging, in which
+// case it overtakes them (R329). frame is shared from now on.
 func (m *Member) Reply(frame []byte) {
 	h := m.set.log.Next()
 	switch {
@@ -86,8 +86,9 @@ func (m *Member) Reply(frame []byte) {
 	m.limitReplies()
 }
 
-// answer sends the replies of a live member that may go now, and completes Finish.
-// Events that they must follow do not wait for a delay.
+// answer sends those replies of a live member whose preceding entries have been delivered, and
+// completes Finish likewise. If such entries are waiting for the subscription's delay, it
+// sends them now.
 func (m *Member) answer() {
 	for m.state == stateLive && m.barrier() != never {
 		served := m.set.matcher.servedUpTo(m)
@@ -120,8 +121,9 @@ func (m *Member) barrier() stream.Pos {
 	return p
 }
 
-// Urgent sends a frame at the next frame boundary. frame is shared from now on.
-// It returns false when the peer owes too much, which ends it.
+// Urgent sends a frame at the next frame boundary. frame is shared from now on. It returns
+// false if the connection has failed, or if the member has too much unsent, which disconnects
+// it.
 func (m *Member) Urgent(frame []byte) bool {
 	if m.isOverLimit() {
 		m.set.disconnect(m, DisconnectHardLimit)
@@ -159,13 +161,15 @@ func (m *Member) popReply() []byte {
 	return frame
 }
 
-// held reports whether all that a live member is owed waits for a timer.
+// held reports whether everything that a live member has yet to receive is in a batch that
+// waits for its delay.
 func (m *Member) held() bool {
 	sealed, _ := m.unserved()
 	return len(sealed) == 0 && m.group.open != nil && m.group.open.rank == rankHeld
 }
 
-// sendHeld sends a member what its group holds back. The others go on waiting.
+// sendHeld sends one member the events that its group is delaying, so that a reply can follow
+// them. The group's other members keep waiting.
 func (m *Member) sendHeld() {
 	g := m.group
 	defer m.set.endOnPanic(g)

@@ -7,7 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// scansPerEntry converts session.Step.Scanned into entries.
+// scansPerEntry converts session.Step.Scanned into the unit of feedEntries: scanning this many
+// items is counted like testing one entry.
 const scansPerEntry = 32
 
 // Resume continues all sessions in arrival order after one event (R276). If the
@@ -24,8 +25,9 @@ type Resume struct {
 	Sessions []string
 }
 
-// planResume fills t, or moves the member back in the log where that still
-// holds all that the peer has missed.
+// planResume prepares t to replay what the peer has missed since r.Last. If the log still
+// holds all of that, it moves the member's cursor back instead, which is cheaper than merging
+// the session buffers.
 func (m *Member) planResume(t *task, r *Resume) {
 	at, h := t.locate(r.Last), t.sub.from
 	if at == 0 || at >= h || (r.Unordered != nil && r.Unordered(at)) {
@@ -40,7 +42,8 @@ func (m *Member) planResume(t *task, r *Resume) {
 	}
 	// Higher positions of the named session that arrived earlier (R165).
 	t.add(r.Last, at+1)
-	// Subscriptions share the cursor, so only a first one may move it back.
+	// A member's subscriptions share one cursor, so it may move back only if this is the only
+	// subscription.
 	alone := len(m.subs) == 1 && m.replies.count() == 0 && !m.finite
 	lossSince := slices.ContainsFunc(t.sources, func(b *session.Buffers) bool { return b.LastLoss() > at })
 	if alone && !lossSince && at+1 >= m.set.log.Oldest() {

@@ -33,10 +33,10 @@ func (o *resumed) wants(e *stream.Entry) bool {
 	return e.Pos() > o.place || e.Session == o.Session && o.After.Less(e.Sequence) && o.held[e]
 }
 
-// event checks that e is owed, and in arrival order from the place on.
+// event checks that e is expected, and in arrival order from the place on.
 func (o *resumed) event(e *stream.Entry) error {
 	if !o.wants(e) || o.got[e] || o.last > max(o.place, e.Pos()) {
-		return errors.New("R276: not owed, repeated or out of order")
+		return errors.New("R276: not expected, repeated or out of order")
 	}
 	o.got[e], o.last = true, e.Pos()
 	return nil

@@ -11,14 +11,14 @@ const (
 	// delayedMembers bounds a group that may wait, so that its writes take about
 	// two turns and equal subscribers get different deadlines.
 	delayedMembers = 256
-	// spreadMembers is the least number of members whose deadlines are spread over
-	// a whole delay. Fewer are written within 10 ms, which is no spike.
+	// spreadMembers is the smallest number of members whose deadlines are spread over the
+	// whole delay. Fewer members are all written within 10 ms, which causes no spike in load.
 	spreadMembers = 1000
 	// timerSlack is how late a timer may fire.
 	timerSlack = loop.TimerTick + loop.PassBudget
-	// A batch is sent early once the window has moved by 1/earlyShare. Matching
-	// waits for it at 1/blockShare, so a member that leaves its group can still
-	// read from the log what it has not got.
+	// A batch's delay ends early once the log has advanced by 1/earlyShare of its capacity
+	// since the batch's first entry. At 1/blockShare, matching stops until the batch is
+	// written. So a member that leaves its group still finds the batch's entries in the log.
 	earlyShare = 8
 	blockShare = 4
 )
@@ -63,16 +63,17 @@ func (sc *scheduler) init(lp *loop.Loop, log *stream.Log, limits Limits) {
 	sc.sleep.timer.Fire = func() { sc.sleep.on.Store(false) } // the turn goes on to read the log
 }
 
-// schedule decides when p is sent, now that it has a record of e for sub.
+// schedule decides when p is written, now that e has been added to it for sub. members is the
+// number of members on the loop.
 //
 // A write costs far more than its bytes, so a batch waits for more records as long as its
-// subscribers allow. The first case that matches decides. A batch only ever rises in rank:
-// a question that joins routine events takes them along, which keeps their order.
+// subscribers allow. The first case that matches decides. A batch's rank only ever rises: when
+// an urgent entry joins routine ones, all of them are sent at once, which keeps their order.
 func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *step, members int) {
 	switch {
 	case p.size >= sc.limits.BatchBytes && sc.mayOverflow(sub, step):
-		// The batch is full, but the publishers can wait in place of the matching. So a
-		// question further on in the log need not wait for this write.
+		// The batch is full, but the publishers can be held back instead of the matching. So
+		// an urgent entry further on in the log need not wait for this write.
 		sc.scheduleOverflow(p, e, step.noisy)
 	case p.size >= sc.limits.BatchBytes && (!sub.mirrors || int64(p.size) >= sc.mirrorBatchBytes()):
 		// A full batch stops the matching for every group of the loop, so it is written
@@ -83,8 +84,8 @@ func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *s
 		}
 		sc.makeDue(p, rankAwaited, e.Pos())
 	case step.noisy && sc.noisyIsDue(p, e, sub):
-		// A flood's entries rank as routine, even its questions. Otherwise one fleet could
-		// fill the urgent queues ahead of all others.
+		// A noisy publisher's entries get routine priority, even the urgent ones. Otherwise
+		// one publisher could fill the urgent queues ahead of all others.
 		sc.scheduleNoisy(p, e)
 	case e.Awaited:
 		sc.makeDue(p, rankAwaited, e.Pos())
@@ -102,13 +103,17 @@ func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *s
 	}
 }
 
-// mirrorBatchBytes is BatchBytes for a mirror, whose entries come in bursts. Full
-// batches would stop the matching of events until the whole burst is written.
+// mirrorBatchBytes replaces BatchBytes for a mirror. Its entries come in bursts, and with
+// small batches the matching of other events would stop until the whole burst was written. The
+// size stays below SoftBytes, above which a lagging member's mirror may need a new snapshot.
 func (sc *scheduler) mirrorBatchBytes() int64 { return sc.limits.SoftBytes * 3 / 4 }
 
-// hold sets the timer of p for an entry, unless it fires earlier anyway.
-// Of the groups that one step of matching holds, each waits less than the one
-// before, in proportion to its members. They stay out of step from then on.
+// hold sets the timer of p so that e is written within millis of its arrival, unless the timer
+// already fires earlier.
+//
+// One entry may match thousands of members with the same delay. To spread their writes over
+// time, each group that gets a timer in a step of matching waits a little less than the one
+// before, in proportion to the members so far. The groups then stay out of phase.
 func (sc *scheduler) hold(p *unsentBatch, e *stream.Entry, millis uint16, step *step, members int) {
 	pos, arrival := e.Pos(), step.arrival
 	if p.delay != 0 && arrival.Before(p.arrival) {
@@ -132,7 +137,8 @@ func (sc *scheduler) hold(p *unsentBatch, e *stream.Entry, millis uint16, step *
 	p.delay, p.arrival = millis, arrival
 }
 
-// hurry raises p because of the entry at cause.
+// makeDue makes p ready to be written, with at least the rank to. cause is the entry that is
+// responsible, from which the batch's latency is measured.
 func (sc *scheduler) makeDue(p *unsentBatch, to rank, cause stream.Pos) {
 	if p.rank == rankHeld {
 		p.cause, p.planned = cause, 0
@@ -141,8 +147,9 @@ func (sc *scheduler) makeDue(p *unsentBatch, to rank, cause stream.Pos) {
 	sc.raise(p, to)
 }
 
-// raise gives p at least the rank to. A group has one pending in the queues at a
-// time, so an open one raises the sealed one, and is queued when that is sent.
+// raise gives p at least the rank to. A group has only one batch in the due lists at a time.
+// So if the group still has a sealed batch, that one is raised too, and p is queued when it
+// has been written.
 func (sc *scheduler) raise(p *unsentBatch, to rank) {
 	if p.rank >= to {
 		return
@@ -157,13 +164,15 @@ func (sc *scheduler) raise(p *unsentBatch, to rank) {
 	sc.due[to].push(p, byTurn)
 }
 
-// older reports whether the window has moved by 1/share since p was opened.
+// older reports whether matching has advanced by 1/share of the log's capacity, in entries or
+// in bytes, since p was opened.
 func (sc *scheduler) older(p *unsentBatch, matched logOffset, share int) bool {
 	entries, bytes := sc.log.Capacity()
 	return int(matched.pos-p.first) >= entries/share || matched.bytes-p.firstBytes >= bytes/int64(share)
 }
 
-// makeOldDue makes due what the window has moved away from.
+// makeOldDue ends the delay of batches whose first entry has moved too far back in the log;
+// see earlyShare.
 func (sc *scheduler) makeOldDue(matched logOffset) {
 	for ; sc.firstRecent != nil && sc.older(sc.firstRecent, matched, earlyShare); sc.firstRecent = sc.firstRecent.links[byAge].next {
 		sc.makeDue(sc.firstRecent, rankRoutine, matched.pos-1)
@@ -176,15 +185,15 @@ func (sc *scheduler) blocked(matched logOffset) bool {
 }
 
 // queueOpen is called when the sealed batch of g has been written. If the group's open batch
-// became due meanwhile, it now takes its place in the due lists.
+// became due meanwhile, it is now added to the due lists.
 func (sc *scheduler) queueOpen(g *Group) {
 	if p := g.open; p != nil && p.rank != rankHeld {
 		sc.due[p.rank].push(p, byTurn)
 	}
 }
 
-// nextDue returns the first batch of the highest rank, or the oldest among the first
-// of each rank. It returns nil if none is due.
+// nextDue returns the batch to write next, or nil if none is due. That is the first batch of
+// the highest rank. If oldest is true, it is the oldest of the ranks' first batches instead.
 func (sc *scheduler) nextDue(oldest bool, matched logOffset) (next *unsentBatch) {
 	lowest := sc.lowestDue(matched)
 	for r := rankAwaited; r >= lowest; r-- {
@@ -202,7 +211,8 @@ func (sc *scheduler) dueCount(matched logOffset) (n int) {
 	return n
 }
 
-// lowestDue leaves out routine batches during a rest, unless matching waits for them.
+// lowestDue returns the lowest rank that may be written now. During a pause routine batches
+// wait, unless matching is blocked until one of them is written.
 func (sc *scheduler) lowestDue(matched logOffset) rank {
 	if sc.pause.Scheduled() && !sc.blocked(matched) {
 		return rankUrgent

@@ -7,20 +7,25 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// lateAfter is how long awaited batches may be due without a break. A relay at its highest rate
-// seldom gets there.
+// lateAfter is how long awaited batches may be due without a break before the loop counts as
+// behind. A relay at its highest sustainable rate seldom reaches it, so publishers are held
+// back only under real overload.
 const lateAfter = 40 * time.Millisecond
 
-// behind says that a loop needs fewer events, for one of three reasons (R2711):
+// behind tracks whether the loop needs publishers to slow down (R2711). Any one of three
+// conditions is enough.
 //
-//   - Its awaited batches fall due faster than it writes them. Rank does not help then: a
-//     question takes along all that its consumers are owed.
-//   - It has matched past a full batch; see surplus.
-//   - Its sockets wait long to be read, and a question may be in one of them.
+// Awaited batches, such as those with a question for a person, become due faster than the loop
+// writes them. Priority cannot help here, because sending a question also sends everything
+// that is queued before it.
+//
+// The loop has matched past a full batch; see overflow.
+//
+// The loop is slow to read its sockets, and one of them may hold a question.
 type behind struct {
 	// Owned by the loop.
 	since time.Time // from which awaited batches have been due, or zero
-	late  bool      // for lateAfter or longer
+	late  bool      // they have been due for lateAfter or longer
 
 	// Atomic.
 	from atomic.Uint64 // the cursor when the set fell behind, or 0
@@ -39,7 +44,8 @@ func (sc *scheduler) noteUnwritten() {
 	b.late = now.Sub(b.since) >= lateAfter
 }
 
-// noteWritten is called when a batch is written or dropped.
+// noteWritten is called when a batch is written or dropped. It reports whether the loop has
+// just stopped being behind.
 func (sc *scheduler) noteWritten(cursor stream.Pos) (caughtUp bool) {
 	b := &sc.behind
 	if sc.due[rankAwaited].head == nil {
@@ -64,22 +70,25 @@ func (sc *scheduler) updateBehind(cursor stream.Pos) (caughtUp bool) {
 	return false
 }
 
-// floods lists the batches that entries of a flood have made due. Such a batch gets no
-// higher rank than routine ones, and its publisher waits until it is written. One request
-// can still take it beyond BatchBytes; see surplus.
+// noisyBatches lists the batches that became due because of a noisy publisher's entries (see
+// Set.IsFlood). Those entries give a batch only routine priority, and their publisher is held
+// back until it is written. A single large request can still take the batch beyond BatchBytes;
+// see overflow.
 type noisyBatches struct {
 	due  batchList     // by noisyAt; owned by the loop
 	from atomic.Uint64 // noisyAt of the first of due, or 0
 }
 
-// noisyIsDue reports whether an entry of a flood makes p due. If not, the entry is
-// scheduled like a routine one.
+// noisyIsDue reports whether e, which comes from a noisy publisher, makes p due now. It does
+// once p is half full, even if sub allows a delay, so that the publisher is held back before
+// the batch fills up. Otherwise e is scheduled like any routine entry.
 func (sc *scheduler) noisyIsDue(p *unsentBatch, e *stream.Entry, sub *Sub) bool {
 	mayWait := !e.Urgent && sub.DelayMillis > 0 && p.size < sc.limits.BatchBytes/2
 	return !mayWait
 }
 
-// scheduleNoisy is schedule for an entry of a flood that makes p due.
+// scheduleNoisy makes p due with routine priority because of a noisy publisher's entry, and
+// lists it so that the publisher waits until it is written.
 func (sc *scheduler) scheduleNoisy(p *unsentBatch, e *stream.Entry) {
 	sc.makeDue(p, rankRoutine, e.Pos())
 	if p.noisyAt == 0 {
@@ -89,7 +98,7 @@ func (sc *scheduler) scheduleNoisy(p *unsentBatch, e *stream.Entry) {
 	}
 }
 
-// endNoisy takes a pending that is written or dropped off the list.
+// endNoisy takes a batch that was written or dropped off the list of noisy batches.
 func (sc *scheduler) endNoisy(p *unsentBatch) {
 	sc.noisy.due.remove(p, byNoisy)
 	var from stream.Pos
@@ -99,29 +108,33 @@ func (sc *scheduler) endNoisy(p *unsentBatch) {
 	sc.noisy.from.Store(uint64(from))
 }
 
-// maxOverflow bounds surplus.records, to about 5 MB.
+// maxOverflow bounds overflow.records, and so their memory to about 5 MB for each loop.
 const maxOverflow = 64 << 10
 
-// surplus counts what batches hold beyond BatchBytes. Matching usually waits for a full batch,
-// and so does every question behind it in the log. If the publishers wait instead, matching
-// goes on, and the batch is written in pieces. Owned by the loop.
+// overflow counts the records that batches hold beyond BatchBytes.
+//
+// Matching normally stops until a full batch is written, which also delays every urgent entry
+// further on in the log. If the publishers can be held back instead, matching continues, the
+// batch overflows, and it is written in pieces of about BatchBytes. Owned by the loop.
 type overflow struct {
-	records int // the sum of pending.surplus
-	batches int // how many pendings are large
+	records int // the sum of unsentBatch.overflow
+	batches int // how many batches make all publishers wait; see unsentBatch.large
 }
 
-// mayOverflow reports whether the entry that is being matched may go into a full batch for sub
-// without stopping the matching.
+// mayOverflow reports whether the entry that is being matched may be added to a full batch for
+// sub without stopping the matching. That is safe only if its publisher is held back.
 func (sc *scheduler) mayOverflow(sub *Sub, step *step) bool {
 	waits := step.noisy || step.publishersWait
 	return waits && !sub.mirrors && sc.overflow.records < maxOverflow
 }
 
-// scheduleOverflow is schedule for an entry that has taken p to BatchBytes or beyond.
+// scheduleOverflow schedules p after an entry has taken it to BatchBytes or beyond. If the
+// entry's publisher is noisy, only that publisher waits for the write. Otherwise all
+// publishers do, so the batch is written ahead of routine ones.
 func (sc *scheduler) scheduleOverflow(p *unsentBatch, e *stream.Entry, noisy bool) {
 	p.overflow++
 	sc.overflow.records++
-	if noisy { // only the flood waits
+	if noisy { // only the noisy publisher waits
 		sc.scheduleNoisy(p, e)
 		return
 	}
@@ -136,7 +149,7 @@ func (sc *scheduler) scheduleOverflow(p *unsentBatch, e *stream.Entry, noisy boo
 	}
 }
 
-// endOverflow stops counting a pending that is written or dropped.
+// endOverflow stops counting a batch that was written or dropped.
 func (sc *scheduler) endOverflow(p *unsentBatch) {
 	sc.overflow.records -= p.overflow
 	if p.large {
@@ -144,9 +157,10 @@ func (sc *scheduler) endOverflow(p *unsentBatch) {
 	}
 }
 
-// splitPiece leaves an open pending about BatchBytes of its records, and returns the others.
-// A small rest would not be worth a write of its own. The records of one entry stay together,
-// because a member resumes at an entry.
+// splitPiece shortens an open batch that has overflowed to about BatchBytes, and returns the
+// records that it removed. A batch below twice that size stays whole, since a small remainder
+// is not worth a write of its own. The records of one entry stay together, because a member
+// that leaves its group resumes at an entry, not within one.
 func (sc *scheduler) splitPiece(p *unsentBatch) (remainder []Record) {
 	inline := len(p.recs) <= len(p.few) // that memory is recycled with p
 	if p.overflow == 0 || p.size < 2*sc.limits.BatchBytes || inline {
@@ -162,8 +176,9 @@ func (sc *scheduler) splitPiece(p *unsentBatch) (remainder []Record) {
 	return remainder
 }
 
-// openRemainder makes the records that splitPiece has taken from p, which is now sealed, the group's
-// open batch. That takes over the age and rank of p, and keeps the same publishers waiting.
+// openRemainder makes a new open batch of the records that splitPiece removed from p, which is
+// now sealed. The new batch inherits the age and rank of p, and keeps the same publishers
+// waiting.
 func (sc *scheduler) openRemainder(p *unsentBatch, remainder []Record) {
 	g, next := p.group, sc.newUnsent()
 	next.group, next.rank = g, p.rank
@@ -172,7 +187,7 @@ func (sc *scheduler) openRemainder(p *unsentBatch, remainder []Record) {
 	next.recs, next.size = remainder, sizeOf(remainder)
 	next.overflow, next.large = p.overflow, p.large
 	p.overflow, p.large = 0, false
-	for i := range remainder { // the trailer of p may have taken an ordinal, and they must rise
+	for i := range remainder { // renumber: numbers must rise, and the trailer of p may have taken one
 		remainder[i].n = g.n
 		g.n++
 	}

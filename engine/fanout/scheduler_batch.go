@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// spareUnsent bounds a loop's free list of pendings, about 300 bytes each.
+	// spareUnsent bounds a loop's free list of unsent batches, about 300 bytes each.
 	spareUnsent = 4096
 	// spareRecords bounds the total capacity of its free slices of records.
 	spareRecords = 32 << 10
 )
 
-// rank says when a pending is sent. It only rises.
+// rank is the priority of an unsent batch. It only rises.
 type rank uint8
 
 const (
@@ -23,27 +23,28 @@ const (
 	rankState               // when no events are due: its group has only a mirror
 	rankRoutine             // in its turn
 	rankUrgent              // before the routine ones
-	rankAwaited             // first: a person or an agent waits for it, or matching does
+	rankAwaited             // first: a person or an agent waits for it, or it blocks the matching
 	ranks
 )
 
-// pending is a group's next batch, from its first match to its last write. While
-// it is open it collects records. When its turn comes it is sealed: the records
-// move into a Batch, and later matches open another pending. Owned by the loop.
+// unsentBatch is a group's batch from its first match to its last write. While it is open, it
+// collects records. When its turn comes it is sealed: the records move into a Batch, which
+// holds the bytes to write, and later matches open another unsentBatch. Owned by the loop.
 type unsentBatch struct {
 	group *Group
 	rank  rank
-	full  bool // counted in Set.full
-	large bool // counted in surplus.batches: all publishers wait until it is written
+	full  bool // counted in scheduler.full
+	large bool // counted in overflow.batches: all publishers wait until it is written
 	links [3]link
 
 	first      stream.Pos // of its first record
 	firstBytes int64      // the log's bytes before that entry
 
-	// It became due when the entry at cause had waited for as long as planned.
+	// The batch became due when the entry at cause had waited for planned. Any further wait is
+	// recorded as latency.
 	cause    stream.Pos
 	planned  time.Duration
-	noisyAt  stream.Pos // of the entry of a flood that made it due, or 0
+	noisyAt  stream.Pos // of the noisy publisher's entry that made it due, or 0
 	overflow int        // how many records it has taken beyond BatchBytes
 
 	// While it is open.
@@ -60,17 +61,17 @@ type unsentBatch struct {
 	next  int // the member to serve
 }
 
-// link is a pending's place in one list.
+// link is an unsent batch's place in one list.
 type link struct{ prev, next *unsentBatch }
 
-// The lists that a pending is in, as indexes of its links.
+// The lists that an unsent batch is in, as indexes of its links.
 const (
 	byAge   = 0
 	byTurn  = 1
 	byNoisy = 2
 )
 
-// batchList is a FIFO from which any element is removed in constant time.
+// batchList is a FIFO of unsent batches, from which any element is removed in constant time.
 type batchList struct {
 	head, tail *unsentBatch
 	count      int
@@ -144,7 +145,8 @@ func (sc *scheduler) newUnsent() *unsentBatch {
 	return p
 }
 
-// push appends r to an open pending.
+// push appends r to an open batch. When the batch outgrows its built-in records, it takes a
+// slice from the free list.
 func (sc *scheduler) push(p *unsentBatch, r Record) {
 	if len(p.recs) == len(p.few) {
 		more := popSpare(&sc.records)
@@ -155,7 +157,8 @@ func (sc *scheduler) push(p *unsentBatch, r Record) {
 	p.size += int(r.size)
 }
 
-// closeOpen takes the records of an open pending away, and stops its timer.
+// closeOpen ends the time in which p collects records. It stops the batch's timer and recycles
+// its records, which the caller must have copied if it needs them.
 func (sc *scheduler) closeOpen(p *unsentBatch) {
 	if len(p.recs) > len(p.few) && sc.recordRoom+cap(p.recs) <= spareRecords {
 		clear(p.recs)
@@ -170,7 +173,8 @@ func (sc *scheduler) closeOpen(p *unsentBatch) {
 	p.full = false
 }
 
-// retire removes a pending that is no longer open from all lists, and recycles it.
+// retire removes a batch that was written or dropped from all lists, and recycles it. cursor
+// is the matcher's. It reports whether publishers that were held back may be able to continue.
 func (sc *scheduler) retire(p *unsentBatch, cursor stream.Pos) (progressed bool) {
 	if sc.firstRecent == p {
 		sc.firstRecent = p.links[byAge].next
@@ -199,8 +203,9 @@ func popSpare[T any](list *[]T) (v T) {
 	return v
 }
 
-// recordsFrom returns the records of a batch whose entries are at p or later. A
-// trailer is the last record, and may belong to any entry before it.
+// recordsFrom returns the records of a batch whose entries are at position p or later. Records
+// are in order of position, except that a trailer comes last and may belong to any earlier
+// entry.
 func recordsFrom(recs []Record, p stream.Pos) []Record {
 	if len(recs) == 0 || recs[0].entry.Pos() >= p {
 		return recs

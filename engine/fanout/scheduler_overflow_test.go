@@ -31,16 +31,16 @@ func TestALargeRequestDoesNotStopTheMatching(t *testing.T) {
 		_, noisyWaits := set.NoisyFrom()
 		_, allWait := set.BehindFrom()
 		if noisyWaits != noisy || allWait == noisy {
-			t.Errorf("flood %t: the flood waits: %t, all publishers wait: %t", noisy, noisyWaits, allWait)
+			t.Errorf("noisy %t: the noisy publisher waits: %t, all publishers wait: %t", noisy, noisyWaits, allWait)
 		}
 		script(t, d, "drain\nexpect c1..c20 [many 0:1]..[many 0:20]")
 		if writes := set.Stats().Writes; writes != 20*10+1 {
-			t.Errorf("flood %t: %d writes, want 10 pieces for each consumer", noisy, writes)
+			t.Errorf("noisy %t: %d writes, want 10 pieces for each consumer", noisy, writes)
 		}
 		_, noisyWaits = set.NoisyFrom()
 		_, allWait = set.BehindFrom()
 		if noisyWaits || allWait {
-			t.Errorf("flood %t: publishers wait after the last write", noisy)
+			t.Errorf("noisy %t: publishers wait after the last write", noisy)
 		}
 	}
 }

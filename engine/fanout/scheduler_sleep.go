@@ -11,15 +11,18 @@ import (
 )
 
 const (
-	// flushesPerDelay divides a delay into beats, on which its batches fall due together.
-	// Waking a loop costs as much as three writes. With 16, batches leave 3 % early on
-	// average, and a delay of 250 ms takes at most 65 wake-ups a second.
+	// flushesPerDelay divides a delay into flush intervals. Timers are rounded down to a flush
+	// time, so that many batches share one wake-up, which costs as much as three writes. With
+	// 16, batches leave 3 % early on average, and a delay of 250 ms takes at most 65 wake-ups
+	// a second.
 	flushesPerDelay = 16
-	// minFlushInterval is the shortest beat. Below it the timers' own resolution does as much.
+	// minFlushInterval is the shortest flush interval. Below it, the resolution of the loop's
+	// timers already groups the batches as well.
 	minFlushInterval = 2 * loop.TimerTick
 )
 
-// flushInterval returns the beat of a delay, or 0 if it is too short to have one.
+// flushInterval returns the time between flushes for a delay of millis, or 0 if the delay is
+// too short to be divided.
 func flushInterval(millis uint16) time.Duration {
 	interval := (time.Duration(millis)*time.Millisecond - timerSlack) / flushesPerDelay
 	if interval < minFlushInterval {
@@ -28,7 +31,8 @@ func flushInterval(millis uint16) time.Duration {
 	return interval
 }
 
-// lastFlush returns the last beat that is not after t.
+// lastFlush rounds t down to a flush time. Those are the multiples of interval since the loop
+// started.
 func (sc *scheduler) lastFlush(t time.Time, interval time.Duration) time.Time {
 	if interval == 0 {
 		return t
@@ -36,8 +40,9 @@ func (sc *scheduler) lastFlush(t time.Time, interval time.Duration) time.Time {
 	return t.Add(-(t.Sub(sc.lp.Began()) % interval))
 }
 
-// doze is the state of a set that is not rung for routine entries, because all its groups
-// have a delay, and it reads the log at its next beat anyway.
+// flushSleep lets a loop sleep until its next flush. If every subscriber allows a delay,
+// routine entries do not wake the loop. It reads them at its next flush, when its batches'
+// timers fire anyway.
 type flushSleep struct {
 	// Owned by the loop.
 	timer    loop.Timer
@@ -49,12 +54,14 @@ type flushSleep struct {
 
 	// Atomic.
 	on atomic.Bool
-	// skipped is the time from the loop's beginning to the first ring that was left out,
-	// plus one, or 0.
+	// skipped is when the first wake-up was skipped, in nanoseconds since the loop started,
+	// plus one. It is 0 if none was skipped.
 	skipped atomic.Int64
 }
 
-// countDelays adds the delays of a new group's subscriptions, or with -1 removes them.
+// countDelays counts the delays of a new group's subscriptions if n is 1, and those of a
+// removed group if n is -1. A new shortest delay ends the loop's sleep, because the next flush
+// may now be too late.
 func (sc *scheduler) countDelays(g *Group, n int) {
 	d := &sc.sleep
 	for _, sub := range g.subs {
@@ -73,7 +80,8 @@ func (sc *scheduler) countDelays(g *Group, n int) {
 	}
 }
 
-// sleepUntilFlush lets routine entries wait for the next beat, if there is one.
+// sleepUntilFlush stops routine entries from waking the loop before its next flush. It does
+// nothing if some subscription's delay is too short for that.
 func (sc *scheduler) sleepUntilFlush(now time.Time) {
 	d := &sc.sleep
 	interval := flushInterval(d.shortest)
@@ -84,8 +92,8 @@ func (sc *scheduler) sleepUntilFlush(now time.Time) {
 	d.on.Store(true)
 }
 
-// wakeUp ends a doze early. The flag is cleared before the turn that reads the log, so no
-// entry is missed.
+// wakeUp ends the sleep before the next flush. The flag is cleared before the turn that reads
+// the log, so no entry is missed.
 func (sc *scheduler) wakeUp() {
 	if sc.sleep.on.Swap(false) {
 		sc.lp.Cancel(&sc.sleep.timer)
@@ -93,8 +101,9 @@ func (sc *scheduler) wakeUp() {
 	}
 }
 
-// skipsWake reports whether the set will find a routine entry in time without a ring. Any
-// goroutine, after the append.
+// skipsWake reports whether the loop will read a routine entry in time without being woken. It
+// records the time of the first such entry, from which the delays count. Any goroutine may
+// call it, after the append.
 func (d *flushSleep) skipsWake(lp *loop.Loop) bool {
 	if !d.on.Load() {
 		return false
@@ -105,9 +114,13 @@ func (d *flushSleep) skipsWake(lp *loop.Loop) bool {
 	return true
 }
 
-// appendedBy returns the time from which the delays of the next entries count. A later skip
-// is taken only when the entries of the earlier one are matched. Otherwise the time would
-// stand still on a loop that stays behind, and soon no batch would wait.
+// appendedBy returns the time from which the delays of the entries at cursor count. That is
+// now, unless they were appended while the loop slept. Then it is the time of the first
+// wake-up that was skipped.
+//
+// That time applies only to the entries that were in the log when it was picked up, and the
+// next one is picked up once those are matched. Otherwise a loop that stays behind would use
+// one old time forever, and soon every batch would be due at once.
 func (sc *scheduler) appendedBy(now time.Time, cursor stream.Pos) time.Time {
 	d := &sc.sleep
 	if cursor >= d.lateUntil && d.skipped.Load() != 0 {

@@ -63,7 +63,7 @@ func TestASleepingLoopIsWokenForWhatCannotWait(t *testing.T) {
 	r := newSleepRig(t, 2)
 	r.publish("s0")
 	if woken := r.publish("s1"); len(woken) != 0 {
-		t.Fatal("the loop does not doze")
+		t.Fatal("the loop does not sleep until its next flush")
 	}
 	r.Log.Append((&simloop.Event{Session: "s1", Name: "e", Severity: simloop.Error}).Entry())
 	r.Waker.Wake()
@@ -74,12 +74,12 @@ func TestASleepingLoopIsWokenForWhatCannotWait(t *testing.T) {
 	eager := r.follow("s0", 0)
 	r.publish("s0")
 	if eager.seen.Load() != 1 {
-		t.Error("a new consumer without a delay waits for the beat")
+		t.Error("a new consumer without a delay waits for the next flush")
 	}
 	eager.Member.Close()
 	r.publish("s0")
 	if woken := r.publish("s0"); len(woken) != 0 {
-		t.Error("the loop does not doze again")
+		t.Error("the loop does not sleep until its next flush again")
 	}
 }
 
@@ -130,7 +130,7 @@ func TestALoopThatStaysBehindStillLetsEventsWait(t *testing.T) {
 		}
 		r.Waker.Wake()
 	}
-	r.publish("s0") // from now on it dozes
+	r.publish("s0") // from now on it sleeps between flushes
 	appendUnread("s0", perStep)
 	for range 6 {
 		appendUnread("s0", perStep)

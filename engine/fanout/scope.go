@@ -7,14 +7,15 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// maxPermitTries bounds the search for an entry that a Permit matches.
+// maxPermitTries bounds the search for an entry that a Permit matches, so that a long session
+// cannot hold up the loop.
 const maxPermitTries = 10_000
 
-// Permit limits what a replay reveals about sessions. A session is visible if the
-// permit matches its name, an entry already replayed, or one of its 10,000
-// highest entries. Other sessions look as if they had never existed. The
-// subscription's Selector must match no event that the permit does not. If a Permit
-// is also a Selector, its Candidates narrow the search for gaps.
+// Permit is a reader's permission to learn that sessions exist. It limits what a replay
+// reveals. A session is visible if the permit matches its name, an entry already replayed, or
+// one of its 10,000 highest entries. Other sessions look as if they had never existed. The
+// subscription's Selector must match no event that the permit does not. If a Permit is also a
+// Selector, its Candidates narrow the search for gaps.
 type Permit interface {
 	// Match reports whether the peer may know of the event.
 	Match(stream.Event) bool
@@ -61,8 +62,8 @@ func (t *task) holders(name string) (holders []*session.Buffers) {
 	return holders
 }
 
-// widen makes r replay its whole session and report any loss. It is for a
-// position that may belong to a session of the same name in another source.
+// widen makes r replay its whole session and report any loss. It is used when several sources
+// have a session of that name, so that the peer's position may belong to a different one.
 func (r *resume) widen(before stream.Pos) {
 	r.replay, _, _ = r.buffers.Start(r.name, stream.Sequence{Seq: -1}, before)
 	if step, _ := r.buffers.Merge(1, before, []string{r.name}).Next(); step.Gap && r.after.Seq >= 0 {

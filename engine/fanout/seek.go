@@ -11,18 +11,21 @@ import (
 )
 
 const (
-	// minSeekEntries is the shortest way for which it pays to ask selectors for their keys.
+	// minSeekEntries is the fewest entries to read for which it pays to ask selectors for
+	// their keys.
 	minSeekEntries = 8
 	// maxSeekKeys bounds the keys of a member that seeks. Looking up more in each block
 	// would take as long as testing its entries.
 	maxSeekKeys = 8 * stream.BlockEntries
-	// sweepEvery is the time between sweeps. Postings outlast their last reader by two at most.
+	// sweepEvery is the time between sweeps. Postings are freed at most two sweeps after their
+	// last use, so consumers that reconnect at about the same time share them.
 	sweepEvery = 10 * time.Second
 )
 
-// seeker finds the entries that a member who reads the log or a snapshot has to test.
-// Package postings explains the design. A set has one, which serves one member at a
-// time, so a member that waits keeps no keys. Owned by the loop.
+// seeker uses the postings (an inverted index) of the log or of a snapshot to find the entries
+// that a member may select, so that the member need not test the others. Package postings
+// explains the design. A set has one seeker, which serves one member at a time, so a member
+// that waits for its turn uses no memory for keys. Owned by the loop.
 type seeker struct {
 	lp         *loop.Loop
 	log        *stream.Log
@@ -50,8 +53,8 @@ func (k *seeker) init(lp *loop.Loop, log *stream.Log) {
 	k.sweepTimer.Fire = k.sweep
 }
 
-// seek returns the set's seeker for one step of these subscriptions. It keeps what it
-// knows if they are those of the last step.
+// begin prepares the seeker for one step of reading for subs, and returns it. If they are the
+// subscriptions of the previous step, it keeps their keys and the candidates found so far.
 func (k *seeker) begin(eager bool, subs ...*Sub) *seeker {
 	reading := k.spare[:0]
 	for _, sub := range subs {
@@ -83,8 +86,8 @@ func (k *seeker) reset() {
 // spent reports whether the step has done its share of work (FANOUT-2).
 func (k *seeker) spent() bool { return k.work >= feedEntries }
 
-// late begins another step if this one is spent, and then reports whether the deadline
-// has passed.
+// late reports whether the deadline has passed. It reads the clock only once a step's share of
+// work is done, and then starts counting anew.
 func (k *seeker) late(deadline time.Time) bool {
 	if !k.spent() {
 		return false
@@ -93,11 +96,11 @@ func (k *seeker) late(deadline time.Time) bool {
 	return !k.lp.Now().Before(deadline)
 }
 
-// after returns the position to test after p, which the caller has tested. No entry
-// between them is selected. It never skips the last one before limit, from which a
-// Cursor takes its place.
+// after returns the next position to test after p, which the caller has just tested. selected
+// is the result of that test. No entry in between can match. It never skips the last entry
+// before limit, because a Cursor needs that entry to record its place.
 //
-// While each entry is selected, it needs no postings and builds none.
+// As long as every entry is selected, it neither uses nor builds postings.
 func (k *seeker) after(p, limit stream.Pos, selected bool) stream.Pos {
 	k.tested++
 	k.work += max(len(k.subs), 1)
@@ -181,8 +184,8 @@ func (k *seeker) lookUp(list *postings.List, sets [][]uint64, from int) (served 
 	return served
 }
 
-// loadKeys asks the selectors for their keys, and reports whether those can shorten a
-// way of that many entries. Making a key costs about as much as a test.
+// loadKeys asks the selectors for their keys, and reports whether using the keys is cheaper
+// than testing the given number of entries. Making a key costs about as much as one test.
 func (k *seeker) loadKeys(entries int) bool {
 	if entries < minSeekEntries {
 		return false
@@ -203,7 +206,8 @@ func (k *seeker) loadKeys(entries int) bool {
 	return !k.scans
 }
 
-// planSweep makes a set that has built postings sweep the log until all are freed.
+// planSweep schedules a sweep, which frees the log's postings that nobody uses any more. A set
+// that has built postings keeps sweeping until all are freed.
 func (k *seeker) planSweep() {
 	if !k.sweepTimer.Scheduled() {
 		k.lp.Schedule(&k.sweepTimer, k.lp.Now().Add(sweepEvery))

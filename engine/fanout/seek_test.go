@@ -146,7 +146,7 @@ func TestCrowdDoesNotTestEveryEntry(t *testing.T) {
 		c.Subscribe(subscription(t, "a", "session:other"), fanout.Plan{})
 		c.Subscribe(subscription(t, "b", filter), fanout.Plan{})
 	}, reads)
-	f("paced", 5000, func(a *archived, c *simloop.Conn, filter string) {
+	f("self-paced", 5000, func(a *archived, c *simloop.Conn, filter string) {
 		c.Subscribe(subscription(t, "a", filter), fanout.Plan{})
 		settle(t, a.Engine)
 		c.Socket.Stall()

@@ -12,7 +12,7 @@ import (
 // defaults.
 type Limits struct {
 	SoftBytes   int64 // above it, a stalled member's droppable entries are shed (R420)
-	HardBytes   int64 // above it, a member is cut if stalled, else paced (R422)
+	HardBytes   int64 // above it, a member is disconnected if stalled, and otherwise self-paced (R422)
 	BatchBytes  int   // per batch of a group
 	LagBytes    int   // per batch for lagging members
 	WindowBytes int   // per replay step (R423)
@@ -24,6 +24,10 @@ type Limits struct {
 	StallAfter time.Duration
 }
 
+// withDefaults fills in the zero fields. BatchBytes is large enough to make the fixed cost
+// of a write negligible, and small enough that an urgent batch does not wait long behind it.
+// LagBytes is smaller, because a lagging member's socket has little room, and events can no
+// longer be shed once they are in its output.
 func (l Limits) withDefaults() Limits {
 	if l.SoftBytes == 0 {
 		l.SoftBytes = 1 << 20
@@ -47,18 +51,20 @@ func (l Limits) withDefaults() Limits {
 }
 
 const (
-	// stepEntries bounds how many entries one step of matching looks at.
+	// stepEntries bounds how many entries one step of matching looks at, so that writes get
+	// their turn even if entries are skipped too quickly for the clock to be checked.
 	stepEntries = 4096
 	// triesPerCheck is roughly how many selectors run between clock checks: some
 	// tens of microseconds.
 	triesPerCheck = 256
-	// feedEntries bounds one catch-up step, counted as entries times
-	// subscriptions.
+	// feedEntries bounds one step of catching up, counted as entries times subscriptions. The
+	// clock is checked between steps, so this keeps a step well below a turn.
 	feedEntries = 512
-	// spareBatches bounds the free list of a loop.
+	// spareBatches bounds a loop's free list of batches, each of which may keep a buffer of
+	// twice WindowBytes.
 	spareBatches = 64
-	// spareLags bounds its free list of queues: 80 bytes each. When thousands of
-	// readers are slightly behind, each needs one again and again.
+	// spareLags bounds a loop's free list of queues for lagging members, about 80 bytes each.
+	// When thousands of consumers are slightly behind, each needs one again and again.
 	spareLags = 4096
 )
 
@@ -104,9 +110,9 @@ type Stats struct {
 	Deliveries int64 // frames of events handed to an output
 	Bytes      int64 // total size of those frames
 	Writes     int64 // batches written
-	ShortWrite int64
-	Shed       int64
-	Cut        int64
+	ShortWrite int64 // writes of which the socket accepted only a part
+	Shed       int64 // droppable events that stalled members did not get
+	Cut        int64 // members that were disconnected
 	Passes     int64
 	Gaps       int64
 	Candidates int64 // subscriptions that the index has found for new entries
@@ -132,8 +138,8 @@ func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Lim
 	return s
 }
 
-// Active reports whether the loop follows the log. Without a Waker, it then has
-// to be rung when an entry was appended. Any goroutine, after the append.
+// Active reports whether the loop follows the log. If it does and there is no Waker, the
+// caller must wake the loop after each append. Any goroutine may call it, after the append.
 func (s *Set) Active() bool { return s.matcher.active.Load() }
 
 // Reached returns how far the loop has read the log, as a position and in
@@ -171,16 +177,17 @@ func (s *Stats) countWrite(b *Batch) {
 	s.Bytes += int64(len(b.bytes))
 }
 
-// BehindFrom returns how far the set had matched when it fell behind. Publishers should wait
-// until it has caught up, and OnProgress is called then. ok is false if it is not behind.
-// Any goroutine.
+// BehindFrom returns how far the set had matched the log when it fell behind with its writes
+// or reads. Publishers should wait until it has caught up, at which point OnProgress is
+// called. ok is false if the set is not behind. Any goroutine may call it.
 func (s *Set) BehindFrom() (p stream.Pos, ok bool) {
 	p = stream.Pos(s.scheduler.behind.from.Load())
 	return p, p != 0
 }
 
-// NoisyFrom returns the position of the first entry of a flood whose batch is due but not
-// written. ok is false if there is none. OnProgress is called when it moves. Any goroutine.
+// NoisyFrom returns the position of the first entry from a noisy publisher whose batch is due
+// but not yet written. ok is false if there is none. OnProgress is called when the position
+// advances. Any goroutine may call it.
 func (s *Set) NoisyFrom() (p stream.Pos, ok bool) {
 	p = stream.Pos(s.scheduler.noisy.from.Load())
 	return p, p != 0

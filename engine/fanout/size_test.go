@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// TestSizes pins what a connection costs at rest. The bounds are size classes of
+// TestSizes pins what a connection costs while idle. The bounds are size classes of
 // the allocator, or sums with what the struct is a part of: one byte more costs
 // the step to the next.
 func TestSizes(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// stallChecks is how many checks in a row must find that a socket has taken
-// nothing. Counting checks instead of time means that a pause of the relay's
-// own process makes no reader look stalled.
+// stallChecks is how many checks in a row must find that a socket has accepted nothing before
+// its member counts as stalled. Checks are counted instead of time, so that a pause of the
+// relay's own process does not make consumers look stalled.
 const stallChecks = 5
 
 // slowConsumers watches the members whose sockets are full, to tell one that reads slowly
@@ -39,7 +39,7 @@ func (sl *slowConsumers) init(lp *loop.Loop, limits Limits) {
 // progress is what the last check saw of a lagging member's socket.
 type progress struct {
 	taken   int64 // Output.TakenBytes
-	unacked int   // what the kernel held of that
+	unacked int   // how much of that the peer had not acknowledged
 	idle    int   // checks since either changed
 	ahead   lookahead
 }

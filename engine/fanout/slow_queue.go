@@ -1,8 +1,8 @@
 package fanout
 
-// enqueue queues the records of a batch for a lagging member. The limits apply
-// when QueuedBytes exceeds them before a record is added, so an idle consumer
-// always accepts one item of any size (R420, R422).
+// enqueue queues the records of a batch for a lagging member, and applies the limits for slow
+// consumers. A limit takes effect only if QueuedBytes exceeds it before a record is added, so
+// a consumer with an empty queue always accepts one event of any size (R420, R422).
 func (m *Member) enqueue(b *Batch) {
 	m.setLagging(true)
 	if m.lag == nil {
@@ -16,6 +16,7 @@ func (m *Member) enqueue(b *Batch) {
 		}
 	}
 	after := m.QueuedBytes() + int64(b.size)
+	// A member with a Cursor loses no events, because it can fall back on its Archive.
 	keeps := after > min(lim.SoftBytes, lim.HardBytes) && m.cursorSub() != nil
 	sheds := after > lim.SoftBytes && !keeps && m.set.slow.stalled(m)
 	if after <= lim.HardBytes && !sheds && len(m.lag.dropped) == 0 {
@@ -30,7 +31,7 @@ func (m *Member) enqueue(b *Batch) {
 			m.set.disconnectUndoing(m, DisconnectHardLimit, b.recs[i:])
 			return
 		case q > lim.HardBytes && !r.trailer && (i == 0 || r.entry != b.recs[i-1].entry):
-			m.switchToLog(b.recs[i:]) // a cursor cannot stand between two copies of an entry
+			m.switchToLog(b.recs[i:]) // only between entries: a cursor cannot point inside one
 			return
 		case q > lim.SoftBytes && sheds && r.entry.Droppable:
 			m.shedRecord(r)
@@ -41,8 +42,9 @@ func (m *Member) enqueue(b *Batch) {
 	}
 }
 
-// push queues one record. If earlier entries were shed, its prev is wrong for
-// this member, so a corrected copy is queued.
+// push queues one record. Its prev field names the group's previous entry in the session. If
+// that entry was shed for this member, a copy is queued whose prev names the last entry that
+// the member did get.
 func (m *Member) push(one []Record) {
 	r := &one[0]
 	if at, ok := m.lag.dropped[r.key()]; ok {
@@ -56,6 +58,8 @@ func (m *Member) push(one []Record) {
 	m.lag.queue.push(one, int64(r.size), nil)
 }
 
+// shedRecord drops r instead of queueing it. For a tracked subscription it remembers the
+// member's last position in that session, so that Delivered does not report the dropped entry.
 func (m *Member) shedRecord(r *Record) {
 	l := m.lag
 	m.countShed(1)

@@ -75,7 +75,7 @@ func TestLaggardsShareBatches(t *testing.T) {
 		t.Fatalf("%d events were shed, want 1; %d members lag", n, conns[0].Member.Lagging())
 	}
 	for i, c := range conns {
-		c.Socket.Room(100) // what is owed of the first event, and part of a batch
+		c.Socket.Room(100) // the unsent part of the first event, and part of a batch
 		if i == 4 {
 			c.Socket.Room(len("[urgent ]") + 400)
 		}
@@ -160,7 +160,7 @@ func (g *growing) Candidates() [][]uint64 { return nil }
 func (g *growing) Canonical() string { return "growing" }
 
 // TestOverrunInsidePass: the log overtakes a loop in the middle of reading it.
-// What was read is delivered, and the positions at the cut are right (R423,
+// What was read is delivered, and the positions at the disconnection are right (R423,
 // R430).
 func TestOverrunInsidePass(t *testing.T) {
 	for _, catchUp := range []bool{false, true} {
@@ -172,7 +172,7 @@ func TestOverrunInsidePass(t *testing.T) {
 		c := e.Connect("c", 0, room, false)
 		asked, due := 0, 3
 		if catchUp {
-			due++ // skimming asks once for the first entry that is owed
+			due++ // skipping asks once for the first undelivered entry
 		}
 		selector := &growing{
 			when: func() bool { asked++; return asked == due },
@@ -203,7 +203,7 @@ func TestOverrunInsidePass(t *testing.T) {
 	}
 }
 
-// TestPanickingOwner: an owner that panics when it is told of its cut disturbs
+// TestPanickingOwner: an owner that panics when it is told of its disconnection disturbs
 // nobody else.
 func TestPanickingOwner(t *testing.T) {
 	e := simloop.New(simloop.Config{LogEntries: 8})
@@ -222,7 +222,7 @@ func TestPanickingOwner(t *testing.T) {
 	e.Append(ev)
 	settle(t, e)
 	if conns[1].Reason != fanout.DisconnectPanic || conns[2].Reason != fanout.DisconnectPanic {
-		t.Error("members of the group were not cut")
+		t.Error("members of the group were not disconnected")
 	}
 	if got := frameTexts(t, other); len(got) != 2 {
 		t.Errorf("another group got %v", got)
@@ -242,7 +242,7 @@ func TestSendBorrowed(t *testing.T) {
 	c.Out.SendBorrowed(frame)
 	copy(frame, "................")
 	if c.Out.UnsentBytes() != 28 || c.Out.TakenBytes() != 4 {
-		t.Errorf("%d owed, %d taken", c.Out.UnsentBytes(), c.Out.TakenBytes())
+		t.Errorf("%d unsent, %d taken", c.Out.UnsentBytes(), c.Out.TakenBytes())
 	}
 	c.Socket.Room(simloop.Unlimited)
 	settle(t, e)
@@ -270,7 +270,7 @@ func TestBatchesReturn(t *testing.T) {
 	conns[2].Socket.Reset()
 	settle(t, e)
 	if n := e.Sets[0].Spare(); n != 0 {
-		t.Errorf("%d batches are free while one is owed", n)
+		t.Errorf("%d batches are free while one is expected", n)
 	}
 	conns[0].Socket.Room(simloop.Unlimited)
 	settle(t, e)

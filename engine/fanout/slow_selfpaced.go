@@ -6,9 +6,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// pace takes a live member whose queue is full out of its group. Once the queue
-// is sent, it reads the log at its own pace, beginning with the entry of rest[0].
-// rest are the records of a batch that it did not queue.
+// switchToLog takes a live member whose queue is full out of its group, and makes it
+// self-paced. Once its queue is sent, it reads the log by itself as fast as its socket allows,
+// so its backlog needs no further memory. rest holds the records of the current batch that it
+// did not queue, and it resumes at the first of them.
 func (m *Member) switchToLog(rest []Record) {
 	m.notePlace(rest[0].entry, true)
 	m.leaveGroup(rest)
@@ -20,17 +21,18 @@ func (m *Member) switchToLog(rest []Record) {
 	}
 }
 
-// lookahead records that the entries [from, to) hold count frames for a paced
-// member, all droppable.
+// lookahead records that the entries in [from, to) hold count frames for a self-paced member,
+// and that all of them are droppable.
 type lookahead struct {
 	from, to stream.Pos
 	count    int64
 }
 
-// lookAhead counts the droppable entries ahead of a paced member whose cursor has
-// not moved since the last round of skimming. A flood can turn the log over in
-// less than StallAfter; if the member then proves stalled, they count as shed and
-// it keeps its connection. It returns false when the deadline came first.
+// lookAhead counts the droppable entries ahead of a self-paced member whose cursor has not
+// moved since the last round of skipping. A burst can replace the whole log in less than
+// StallAfter, before the member is known to be stalled. If it then proves to be, the counted
+// entries are reported as shed, and it keeps its connection although the log has discarded
+// them. lookAhead returns false if the deadline came first.
 func (m *Member) lookAhead(deadline time.Time) (done bool) {
 	s := m.set
 	p := s.slow.watched.get(m)
@@ -64,10 +66,10 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 	return true
 }
 
-// queueStalled applies the limits of a live member to a paced one that has
-// stalled: of what it is owed beyond SoftBytes, droppable entries are shed and
-// the others queued, up to HardBytes. It returns false when the deadline came
-// first.
+// queueStalled moves a self-paced member that has stalled to the matcher's cursor, and applies
+// the limits of a live member to the undelivered entries on the way. Beyond SoftBytes,
+// droppable entries are shed. The others are queued, and beyond HardBytes the member is
+// disconnected. It returns false if the deadline came first.
 func (m *Member) queueStalled(deadline time.Time) bool {
 	s := m.set
 	if m.lag == nil {

@@ -47,7 +47,7 @@ func TestStalledBacklogInShortTurns(t *testing.T) {
 		frames, _, err := c.Frames()
 		got := len(frames) - 2 // without subscribed and shed
 		if err != nil || shed == 0 || got+shed != rounds*events || !c.Member.Live() {
-			t.Errorf("%d delivered, %d shed, cut %v: %v", got, shed, c.Reason, err)
+			t.Errorf("%d delivered, %d shed, disconnected %v: %v", got, shed, c.Reason, err)
 		}
 	}
 }

@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// A loop keeps up to keptPageBytes of pages, for up to keptPageTime.
+	// A loop caches up to keptPageBytes of pages, for up to keptPageTime. That lets the
+	// mirrors that start together share pages, and frees the memory soon afterwards.
 	keptPageBytes = 16 << 20
 	keptPageTime  = 2 * time.Second
 	pageOverhead  = 512 // its batch and its place in the table
@@ -21,7 +22,8 @@ type Snapshot struct {
 	blocks  []*tableBlock // nil without a Table
 }
 
-// page is the frames that a run of a snapshot's entries has for equal mirrors.
+// page holds the frames that a mirror selects from a consecutive part of a snapshot. Mirrors
+// with equal selectors, forms and codings share it.
 type page struct {
 	batch      *Batch
 	next       int // the entry after the run
@@ -108,8 +110,8 @@ func (m *Member) sendPage(mi *Mirror) {
 	}
 }
 
-// pageOf returns the mirror's next page. It is built for its first reader, and again
-// when it has had enough readers to pay for compression.
+// pageOf returns the mirror's next page. The page is built for its first reader, and built
+// again in compressed form once it has had enough readers to make that worthwhile.
 func (m *Member) pageOf(mi *Mirror) *page {
 	s := m.set
 	key := pageKey{mi.Snapshot[0], mi.at, mi.Selector.Canonical(), mi.Form, m.out.coding}
@@ -188,8 +190,9 @@ func (k *seeker) readSnapshot(b *Batch, mi *Mirror, from, pageBytes int) (next i
 	return next
 }
 
-// selectIn sets k.offsets to a mirror's candidates among a block's entries, unless no
-// postings serve it. total is the length of the snapshot.
+// selectIn sets k.offsets to the entries of a block that the mirror may select. It returns
+// false if the block has no postings that help, so that every entry must be tested. total is
+// the length of the snapshot.
 func (k *seeker) selectIn(block *tableBlock, entries []*stream.Entry, from, total int) (served bool) {
 	if k.scans || (len(k.keys) == 0 && !k.loadKeys(total)) {
 		return false

@@ -73,14 +73,14 @@ func (c *counting) LocalAddr() netip.AddrPort  { return netip.AddrPort{} }
 
 // TestDoorbellUnderLoad appends from several goroutines while loops of their
 // own serve and subscriptions come, and expects each consumer to get each event
-// once: nothing rings a loop for the last ones but the append itself.
+// once: nothing wakes a loop for the last ones but the append itself.
 //
-// Two orders are at stake (architecture, section 5). A loop clears its pending
+// Two orders are at stake (architecture, section 5). A loop clears its wake-up
 // flag before it reads the log's next position: with the two turned round in
 // Loop.Turn this test stops within a few rounds, and loop.TestDoorbellOrder
 // shows it without luck. A set becomes active before a subscription reads its
-// first live position: turned round, an append in between rings nobody. That
-// cannot be seen from here, because Subscribe rings the loop as well whenever
+// first live position: turned round, an append in between wakes nobody. That
+// cannot be seen from here, because Subscribe wakes the loop as well whenever
 // its member can go on; the order is what keeps Reached honest for appenders.
 func TestDoorbellUnderLoad(t *testing.T) {
 	rounds := slow.Size(5, 40)

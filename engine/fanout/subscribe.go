@@ -78,10 +78,11 @@ func (m *Member) has(id string) bool {
 	return false
 }
 
-// drop ends subscription id at h. It ends immediately if the member is
-// replaying or has nothing to deliver before h. It also does if its own replay
-// is interrupted, because a live event would move the peer past events it never
-// saw.
+// drop ends the subscription id at position h. Normally the subscription stays in the list
+// until its entries before h are delivered. It is removed at once if the member is replaying,
+// has nothing to deliver before h, or already has maxEnding ended subscriptions. It is also
+// removed at once if its own replay is unfinished, because a live event would move the peer
+// past events that it never saw.
 func (m *Member) drop(id string, h stream.Pos) {
 	for i, s := range m.subs {
 		if s.ID != id || s.until != never || s.mirrors {

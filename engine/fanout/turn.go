@@ -9,16 +9,19 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// When writes fill turn after turn, chores go first in one turn of each cycle, and
-// the oldest batches in another, so that nothing starves.
+// When writes fill turn after turn, the usual order would starve some work. So in every cycle
+// of four such turns, one starts with the low-priority work, and one writes the oldest batches
+// first, whatever their rank. The other two keep the usual order, so urgent batches still go
+// first in at least half of the turns.
 const (
 	turnCycle       = 4
 	lowPriorityTurn = 2
 	oldestTurn      = 3
 )
 
-// minMatch is the least time for a step of matching, even if mail has used up the turn.
-// A question has no rank until it is matched.
+// minMatch is the least time that a step of matching gets, even if messages from other
+// goroutines have used up the turn. Matching must not starve, because an urgent entry gets no
+// priority until it has been matched.
 const minMatch = loop.PassBudget / 2
 
 // turnState is what one turn of the loop remembers for the next.
@@ -80,8 +83,9 @@ func (s *Set) matchStep(deadline time.Time) {
 	}
 }
 
-// matchNew reads the log from the cursor, gives each matching group a record, and
-// moves the cursor. It stops when a batch is full, or at the deadline.
+// matchNew reads the log from the matcher's cursor, adds each entry to the open batch of every
+// group that selects it, and advances the cursor. It stops when a batch is full, after
+// stepEntries entries, or at the deadline.
 func (s *Set) matchNew(now, deadline time.Time) {
 	mt, sc := &s.matcher, &s.scheduler
 	step := &mt.step
@@ -145,8 +149,8 @@ func (s *Set) selects(c groupSub, e *stream.Entry) bool {
 	return c.g.subs[c.sub].Selector.Match(e.Event)
 }
 
-// addHit adds e to the open batch of a group. When the frame cannot be built the
-// group is ended.
+// addHit adds e to the open batch of a group, and schedules that batch. If building the frame
+// panics, the group's members are disconnected.
 func (s *Set) addHit(e *stream.Entry, h groupSub) {
 	g := h.g
 	if g.empty() {
@@ -190,15 +194,16 @@ func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
 		}
 		s.finish(p)
 	}
-	if s.turn.pass.left > 0 { // the others were dropped with their groups
+	if s.turn.pass.left > 0 { // the pass's other batches were dropped with their groups
 		s.turn.pass.left = 0
 		s.endPass()
 	}
 	return true
 }
 
-// send writes p to the members from p.next on, and reports whether all were served.
-// A panic ends the group: one broken frame must not stop the loop.
+// send writes p to the members of its group, starting at index p.next. It returns false if the
+// deadline came first, and the next call continues. A panic disconnects the group's members,
+// because one broken frame must not stop the loop.
 func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 	g := p.group
 	defer s.endOnPanic(g)
@@ -218,7 +223,7 @@ func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 			continue
 		case m.cursor <= p.first:
 			s.deliver(m, b)
-		default: // it joined later, or has had a part for the sake of a reply
+		default: // it joined later, or was sent a part early so that a reply could follow
 			s.deliverAlone(m, slices.Clone(recordsFrom(b.recs, m.cursor)))
 		}
 		if m.answers {
@@ -226,7 +231,7 @@ func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 			m.proceed()
 		}
 		s.turn.pass.writes++
-		checksClock := s.turn.pass.writes%s.limits.LookWrites == 0 || p.noisyAt != 0 // a flood's writes are long
+		checksClock := s.turn.pass.writes%s.limits.LookWrites == 0 || p.noisyAt != 0 // a noisy batch's writes are long
 		if checksClock && !s.lp.Now().Before(deadline) {
 			return false
 		}
@@ -234,7 +239,8 @@ func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 	return true
 }
 
-// seal moves the records of p into a batch, and builds its bytes.
+// seal stops p from collecting records, and builds the bytes that its group's members are
+// written. Later matches go into a new open batch.
 func (s *Set) seal(p *unsentBatch) {
 	g, b := p.group, s.memory.batches.get()
 	remainder := s.scheduler.splitPiece(p)
@@ -255,8 +261,9 @@ func (s *Set) seal(p *unsentBatch) {
 	g.build(b)
 }
 
-// deliver hands a batch to one member: to its socket when it owes nothing, else to
-// its private queue.
+// deliver hands a batch to one member. It writes to the socket if the member has nothing
+// unsent, and otherwise adds the records to the member's queue. A member whose socket accepts
+// only a part of the batch lags from then on, and is watched for a stall.
 func (s *Set) deliver(m *Member, b *Batch) {
 	if len(b.recs) == 0 {
 		return
@@ -286,7 +293,8 @@ func (s *Set) deliverAlone(m *Member, recs []Record) {
 	s.deliver(m, b)
 }
 
-// finish ends a pending that was sent, and queues the group's next one if it is due.
+// finish releases a batch that has been handed to every member, and queues the group's next
+// batch if that is due.
 func (s *Set) finish(p *unsentBatch) {
 	g, b := p.group, p.batch
 	s.turn.pass.late = max(s.turn.pass.late, s.log.Age(p.cause)-p.planned)
@@ -314,16 +322,18 @@ func (s *Set) finish(p *unsentBatch) {
 	}
 }
 
-// The chores, most pressing first. Those before jobStallChecks feed the members of one distance.
+// The kinds of low-priority work, most important first. Each number below jobStallChecks is a
+// distance, and stands for serving the members that are catching up from that distance.
 const (
 	jobStallChecks = int(distances) + iota
 	jobSkip
 	jobs
 )
 
-// runLowPriority serves the members that need more than their group's batches. It
-// returns false when the deadline came first. While that goes on, every other round
-// begins with one of the later chores, in rotation, so that none starves (FANOUT-9).
+// runLowPriority serves the members that need more than their group's batches: those that are
+// catching up or slow. It returns false if the deadline came first. While that keeps
+// happening, every second round starts with one of the less important jobs, in rotation, so
+// that none starves (FANOUT-9).
 func (s *Set) runLowPriority(deadline time.Time) bool {
 	if !s.catchUp.resume(deadline) {
 		return false
@@ -362,8 +372,9 @@ func (s *Set) reportBehind() {
 	}
 }
 
-// pass measures how long a loop takes for as many batches as were due at one time.
-// Matching goes on meanwhile, and the next pass covers what that makes due.
+// pass measures how long the loop takes to write as many batches as were due when the pass
+// began. It can span several turns. Matching continues meanwhile, and the batches that become
+// due count towards the next pass.
 type pass struct {
 	left   int // batches; 0 between passes
 	writes int
@@ -381,19 +392,21 @@ func (s *Set) beginPass(now time.Time) {
 	}
 }
 
-// The passes that earn a rest, and the longest rest.
+// A pass shorter than minPause is not followed by a pause, because the loop is not busy and
+// its timers are too coarse. maxPause bounds the latency that a pause adds. See endPass.
 const (
 	minPause = 2 * time.Millisecond
 	maxPause = 20 * time.Millisecond
 )
 
-// endPass records a pass, and rests if the next would follow at once. Busy loops
-// would otherwise fill all cores with writes of few events. Several loops each have
-// shorter passes than a single one would, so a rest as long as the pass costs no
-// latency against that.
+// endPass records the duration of a pass. If the next pass would follow at once, it makes
+// routine batches pause for as long as this one took, so that they collect more events.
+// Otherwise busy loops would fill all cores with writes of a few events each. The pause
+// applies only if there are several loops: each then has shorter passes than a single loop
+// would, so latency is still no worse than with one.
 //
-// Tried and dropped: a rest for a single loop saves a third of its CPU, but adds
-// 60 % to its p99.
+// A pause for a single loop was rejected: it saves a third of the CPU time, but adds 60 % to
+// the p99 latency.
 func (s *Set) endPass() {
 	now := s.lp.Now()
 	took := now.Sub(s.turn.pass.began)

@@ -226,7 +226,7 @@ func (v *verifier) replayed(s *modelSub, e *stream.Entry) error {
 	}
 	at := slices.Index(o.entries[o.at:], e)
 	if at < 0 {
-		return fmt.Errorf("FANOUT-1: %v is not owed it, or not any more", s)
+		return fmt.Errorf("FANOUT-1: %v does not expect it, or not any more", s)
 	}
 	if err := v.skip(s, o, o.at+at); err != nil {
 		return err
@@ -259,7 +259,7 @@ func (v *verifier) turnTo(s *modelSub, session string) (*expectedReplay, error) 
 	if s.all != nil {
 		o := s.all[session]
 		if o == nil || o.finished {
-			return nil, fmt.Errorf("%v is not owed %s, or not any more", s, session)
+			return nil, fmt.Errorf("%v does not expect %s, or not any more", s, session)
 		}
 		if s.session != "" && s.session != session {
 			before := s.all[s.session]
@@ -350,7 +350,7 @@ func (v *verifier) end() error {
 	}
 	switch {
 	case c.Member.QueuedBytes() != 0:
-		return fmt.Errorf("%d bytes are still owed", c.Member.QueuedBytes())
+		return fmt.Errorf("%d bytes are still unsent", c.Member.QueuedBytes())
 	case v.replies != len(c.replies):
 		return fmt.Errorf("%s was not answered", c.replies[v.replies].text)
 	case v.urgents != c.urgents:
@@ -393,23 +393,23 @@ func (v *verifier) endOfLive() error {
 	return nil
 }
 
-// endOfDisconnect checks that a cut had its reason, and that what the peer is told is
+// endOfDisconnect checks that a disconnection had its reason, and that what the peer is told is
 // what it has received.
 func (v *verifier) endOfDisconnect() error {
 	c := v.c
 	switch {
 	case !v.closing:
-		return errors.New("R428: it was cut without a last frame")
+		return errors.New("R428: it was disconnected without a last frame")
 	case c.Reason == fanout.DisconnectHardLimit && c.QueuedBytes <= v.m.hard:
-		return fmt.Errorf("R422: cut with %d bytes owed", c.QueuedBytes)
+		return fmt.Errorf("R422: disconnected with %d bytes unsent", c.QueuedBytes)
 	case c.Reason == fanout.DisconnectHardLimit && !c.mayStall && c.otherBytes() <= v.m.soft:
-		return errors.New("R422: cut without a stall")
+		return errors.New("R422: disconnected without a stall")
 	case c.Reason == fanout.DisconnectOverrun && c.oldest <= 1:
-		return errors.New("R423: cut while the log held everything")
+		return errors.New("R423: disconnected while the log held everything")
 	case c.Reason == fanout.DisconnectPanic && !v.fragile():
-		return errors.New("cut for a panic of others")
+		return errors.New("disconnected for a panic of others")
 	}
-	return compareTexts("R430: delivered when cut", positionTexts(c.Delivered), c.told(v.events))
+	return compareTexts("R430: delivered when disconnected", positionTexts(c.Delivered), c.told(v.events))
 }
 
 // fragile tells whether one of the subscriptions can panic.

@@ -10,7 +10,15 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Waker rings only the loops that may have a match for new entries of a log.
+// Waker wakes only those loops that may have a match for the new entries of a log.
+//
+// It records which loops have indexed each entry's keys, so that the other loops can later
+// skip the entry without reading it. One lock orders routing and changes of the index: either
+// an entry is routed with a new group's keys, or that group's loop reads the entry itself.
+// There is one such lock for every 64 loops, and no other lock is held with it.
+//
+// Every loop is also woken each time the log advances by an eighth of its capacity. So an idle
+// loop's cursor can trail by that much, and code that waits for the cursor must wake the loop.
 type Waker struct{ routers []*router }
 
 // NewWaker returns the waker of sets, which share one log. Call it once, before
@@ -26,8 +34,8 @@ func NewWaker(sets []*Set) *Waker {
 	return w
 }
 
-// Ring wakes the loops for everything appended so far, by whatever means. Any
-// goroutine, after one or more appends.
+// Wake wakes the loops that may have a match among the entries appended so far. Any goroutine
+// may call it, after one or more appends.
 func (w *Waker) Wake() {
 	for _, r := range w.routers {
 		r.routeTo(r.log.Next())
@@ -36,7 +44,8 @@ func (w *Waker) Wake() {
 	}
 }
 
-// ring takes a mask of sets, and rings them.
+// wake clears mask, and wakes the loops whose bits were set. Unless urgent is true, it leaves
+// out those that sleep until their next flush.
 func (r *router) wake(mask *atomic.Uint64, urgent bool) {
 	if mask.Load() == 0 {
 		return
@@ -62,7 +71,7 @@ type router struct {
 	log    *stream.Log
 	loops  []wakeTarget // in the order of their bits
 	all    uint64
-	blocks []atomic.Pointer[routeBlock] // a ring that covers the log's window
+	blocks []atomic.Pointer[routeBlock] // a ring buffer that covers the log's window
 
 	// Guarded by mu.
 	mu       sync.Mutex
@@ -74,8 +83,8 @@ type router struct {
 
 	// Atomic.
 	routed atomic.Uint64 // routes before this position are final
-	due    atomic.Uint64 // the sets to ring; updated before routed
-	urgent atomic.Uint64 // likewise, even if they doze
+	due    atomic.Uint64 // the sets to wake; updated before routed
+	urgent atomic.Uint64 // likewise, even if they sleep until their next flush
 }
 
 // wakeTarget is what a router needs to decide whether to wake one loop.
@@ -171,7 +180,8 @@ func (r *router) routeLocked(p, end stream.Pos) {
 		r.bytes += size
 	}
 	b.sets.Or(sets)
-	// Sleeping loops must move on too: ingest waits for them, and they skim.
+	// Loops without a match must advance too. Ingest waits for the slowest cursor, and their
+	// members in CatchUp need to skip the entries that they do not select.
 	if entries, bytes := r.log.Capacity(); r.entries >= entries/skipShare || r.bytes >= bytes/skipShare {
 		urgent = r.all
 		r.entries, r.bytes = 0, 0
