@@ -55,7 +55,7 @@
 //
 // If the queue exceeds Limits.HardBytes, the member leaves its group and returns to CatchUp,
 // where it reads the log at its own pace (it is "self-paced") and its queue stops growing. It
-// loses nothing, and rejoins if it catches up. It is disconnected only if the log overtakes
+// loses no event, and rejoins if it catches up. But it is disconnected if the log overtakes
 // it, that is, discards entries that it has yet to read.
 //
 // # A subscriber that stops reading
@@ -182,7 +182,7 @@
 //	which member catches up next                       catchup.go: catchUp, distance
 //	what a new subscriber is replayed                  catchup_replay.go: Member.feedStep
 //	when a consumer counts as stalled                  slow.go: slowConsumers
-//	when events are shed or a consumer is dropped      slow_queue.go: Member.enqueue;
+//	when events are shed or a member is disconnected   slow_queue.go: Member.enqueue;
 //	                                                   slow_selfpaced.go: Member.queueStalled
 //	the default limits                                 set.go: Limits
 //	joining, leaving and disconnecting                 join.go

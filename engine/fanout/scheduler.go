@@ -219,3 +219,8 @@ func (sc *scheduler) lowestDue(matched logOffset) rank {
 	}
 	return rankState
 }
+
+func (sc *scheduler) hasRoutineDue() bool { return sc.due[rankRoutine].count > 0 }
+
+// pauseUntil holds back the batches that are not urgent until t; see lowestDue.
+func (sc *scheduler) pauseUntil(t time.Time) { sc.lp.Schedule(&sc.pause, t) }

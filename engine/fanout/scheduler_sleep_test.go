@@ -36,7 +36,7 @@ func (r sleepRig) passMillisecond() {
 	settle(r.t, r.Engine)
 }
 
-// R1027, R1900, R1901
+// R1027
 func TestRoutineEventsShareWakeUpsAndKeepTheirDeadlines(t *testing.T) {
 	const events, delay = 1000, 250
 	r := newSleepRig(t, events)
@@ -58,7 +58,7 @@ func TestRoutineEventsShareWakeUpsAndKeepTheirDeadlines(t *testing.T) {
 	}
 }
 
-// R1027, R1901
+// R1027
 func TestASleepingLoopIsWokenForWhatCannotWait(t *testing.T) {
 	r := newSleepRig(t, 2)
 	r.publish("s0")
@@ -120,7 +120,6 @@ func TestADelayCountsFromTheEarliestArrival(t *testing.T) {
 	}
 }
 
-// R1901
 func TestALoopThatStaysBehindStillLetsEventsWait(t *testing.T) {
 	const perStep = 128 // what a step matches when its deadline has passed
 	r := newSleepRig(t, 2)

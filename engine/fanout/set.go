@@ -11,11 +11,21 @@ import (
 // Limits holds the thresholds and batch sizes of a Set. Zero fields select the
 // defaults.
 type Limits struct {
-	SoftBytes   int64 // above it, a stalled member's droppable entries are shed (R420)
-	HardBytes   int64 // above it, a member is disconnected if stalled, and otherwise self-paced (R422)
-	BatchBytes  int   // per batch of a group
-	LagBytes    int   // per batch for lagging members
-	WindowBytes int   // per replay step (R423)
+	// SoftBytes is how much a stalled member may have unsent before its droppable entries
+	// are shed (R420).
+	SoftBytes int64
+	// HardBytes is how much a member may have unsent (R422). Beyond it, a stalled member is
+	// disconnected. Any other leaves its group, and reads the log at its own pace.
+	HardBytes int64
+	// BatchBytes is the size at which a group's batch is full, and is written without waiting
+	// for its delay. The default of 128 KiB makes the fixed cost of a write small, and still
+	// does not keep an urgent batch waiting for long.
+	BatchBytes int
+	// LagBytes is the size of a write from a lagging member's queue. It is small, because the
+	// socket has little room, and an event that has left the queue can no longer be shed.
+	LagBytes int
+	// WindowBytes is the most that one step of catching up sends (R423).
+	WindowBytes int
 	// LookWrites is the number of writes between clock checks. A write costs 7 to
 	// 9 us, so the default of 32 is a quarter of a turn.
 	LookWrites int
@@ -24,10 +34,6 @@ type Limits struct {
 	StallAfter time.Duration
 }
 
-// withDefaults fills in the zero fields. BatchBytes is large enough to make the fixed cost
-// of a write negligible, and small enough that an urgent batch does not wait long behind it.
-// LagBytes is smaller, because a lagging member's socket has little room, and events can no
-// longer be shed once they are in its output.
 func (l Limits) withDefaults() Limits {
 	if l.SoftBytes == 0 {
 		l.SoftBytes = 1 << 20

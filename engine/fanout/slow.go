@@ -17,8 +17,9 @@ const stallChecks = 5
 //
 // Invariants:
 //
-//   - Unless stallAfter is 0, every member that lags or is self-paced is in watched. The first
-//     check after it has caught up removes it.
+//   - Unless stallAfter is 0, a live member is in watched from the first batch that it
+//     cannot write completely. It stays there while it is self-paced. The first check after it
+//     has caught up removes it.
 //   - checkTimer is scheduled while watched is not empty.
 //   - The queues in lags are empty, and no member refers to them.
 type slowConsumers struct {

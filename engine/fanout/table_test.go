@@ -72,7 +72,7 @@ func (r *tableRig) start(filter string) (check func()) {
 	}
 }
 
-// Covers R3221. The table grows and shrinks across the end of a block.
+// The table grows and shrinks across the end of a block.
 func TestSnapshotsOfAChangingTableMatchAModel(t *testing.T) {
 	const rows, sessions = 2 * stream.BlockEntries, 5
 	random := rand.New(rand.NewPCG(1, 0))
@@ -99,7 +99,6 @@ func TestSnapshotsOfAChangingTableMatchAModel(t *testing.T) {
 	}
 }
 
-// Covers R3221.
 func TestPostingsLastUntilTheirBlocksKeysChange(t *testing.T) {
 	const rows, readers = 8 * stream.BlockEntries, 20
 	r := newTableRig(t, rows, rows)

@@ -179,8 +179,8 @@ func (s *Set) afterMatching(now time.Time) {
 	s.notifyProgress()
 }
 
-// sendDue writes the batches that are due. It returns false when the deadline came
-// first.
+// sendDue writes the batches that are due, by rank, or by age if oldest is true. It returns
+// false if the deadline came first.
 func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
 	for {
 		p := s.scheduler.nextDue(oldest, s.matcher.offset())
@@ -231,7 +231,8 @@ func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 			m.proceed()
 		}
 		s.turn.pass.writes++
-		checksClock := s.turn.pass.writes%s.limits.LookWrites == 0 || p.noisyAt != 0 // a noisy batch's writes are long
+		// A noisy publisher's batch is large, so each of its writes takes long.
+		checksClock := s.turn.pass.writes%s.limits.LookWrites == 0 || p.noisyAt != 0
 		if checksClock && !s.lp.Now().Before(deadline) {
 			return false
 		}
@@ -239,8 +240,8 @@ func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 	return true
 }
 
-// seal stops p from collecting records, and builds the bytes that its group's members are
-// written. Later matches go into a new open batch.
+// seal stops p from collecting records, and builds the bytes to write to its group's members.
+// Later matches go into a new open batch.
 func (s *Set) seal(p *unsentBatch) {
 	g, b := p.group, s.memory.batches.get()
 	remainder := s.scheduler.splitPiece(p)
@@ -277,7 +278,7 @@ func (s *Set) deliver(m *Member, b *Batch) {
 		s.stats.ShortWrite++
 		b.recsHeld = true
 		m.setLagging(true)
-		m.set.slow.watch(m)
+		s.slow.watch(m)
 	}
 }
 
@@ -410,8 +411,9 @@ const (
 func (s *Set) endPass() {
 	now := s.lp.Now()
 	took := now.Sub(s.turn.pass.began)
-	if took >= minPause && s.turn.pass.eager && s.others > 0 && (s.scheduler.due[rankRoutine].count > 0 || s.matcher.hasUnmatched()) {
-		s.lp.Schedule(&s.scheduler.pause, now.Add(min(took, maxPause)))
+	mayPause := took >= minPause && s.turn.pass.eager && s.others > 0
+	if mayPause && (s.scheduler.hasRoutineDue() || s.matcher.hasUnmatched()) {
+		s.scheduler.pauseUntil(now.Add(min(took, maxPause)))
 	}
 	s.timings.passes.observe(took)
 	if s.turn.pass.writes > 0 {
