@@ -90,7 +90,7 @@ func TestOvertakenReaderIsTold(t *testing.T) {
 // A stalled reader of debug and info events keeps its connection, however fast
 // the log turns over.
 // Covers R420.
-func TestFloodFasterThanStall(t *testing.T) {
+func TestBurstFasterThanStall(t *testing.T) {
 	t.Parallel()
 	r := aeptest.NewRig(t, 64<<20)
 	w := r.Reconnect("", "")

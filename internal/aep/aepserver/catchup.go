@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxParkedBodyBytes bounds the bodies of waiting GET requests, which need none.
-	maxParkedBodyBytes = 1 << 20
+	// maxWaitingBodyBytes bounds the bodies of waiting GET requests, which need none.
+	maxWaitingBodyBytes = 1 << 20
 )
 
 // mayBeAhead reports whether a consumer resumes from an event that this node may
@@ -30,17 +30,17 @@ func (s *Surface) mayBeAhead(g *auth.Grant, plan fanout.Plan) bool {
 	return (plan.Resume != nil && unknown(plan.Resume.Last)) || slices.ContainsFunc(plan.From, unknown)
 }
 
-// parkedStream is a GET /stream that waits for the store's CatchUp.
-type parkedStream struct {
+// waitingStream is a GET /stream that waits for the store's CatchUp.
+type waitingStream struct {
 	s     *Surface
 	grant *auth.Grant
 	req   streamRequest
 	err   error
 }
 
-func (s *Surface) parkStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
-	p := &parkedStream{s: s, grant: grant, req: req}
-	resume := x.ParkAndPace(p, s.parkedBodies)
+func (s *Surface) openAfterCatchUp(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
+	p := &waitingStream{s: s, grant: grant, req: req}
+	resume := x.ParkAndPace(p, s.waitingBodies)
 	s.store.CatchUp(func(err error) {
 		p.err = err
 		resume()
@@ -48,7 +48,7 @@ func (s *Surface) parkStream(x *serve.Exchange, grant *auth.Grant, req streamReq
 }
 
 // Serve implements serve.Handler.
-func (p *parkedStream) Serve(x *serve.Exchange) {
+func (p *waitingStream) Serve(x *serve.Exchange) {
 	// Catching up may have brought the events of the fleet's former owner.
 	p.err = cmp.Or(p.err, p.s.cfg.Auth.Withheld(p.grant.Fleet))
 	switch ended := p.s.cfg.Auth.Ended(p.grant, x.Now()); {

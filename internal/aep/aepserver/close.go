@@ -36,7 +36,7 @@ func (k *socket) Replayed() {}
 // again later", so that it reconnects and resumes (R428).
 func (k *socket) Cut(c fanout.Cut) {
 	if c == fanout.CutPanic {
-		k.disconnect(cutPanic, 1011, cutPanic, serve.BackpressureTimeout)
+		k.disconnect(reasonPanic, 1011, reasonPanic, serve.BackpressureTimeout)
 		return
 	}
 	k.disconnect(reasonOf(c), 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
@@ -45,23 +45,23 @@ func (k *socket) Cut(c fanout.Cut) {
 // Overloaded implements serve.SocketHandler. The memory that all connections share has no
 // room for the socket's input (R46).
 func (k *socket) Overloaded() {
-	k.disconnect(cutOverload, 1013, aep.ReasonBackpressure, serve.CloseTimeout)
+	k.disconnect(reasonOverload, 1013, aep.ReasonBackpressure, serve.CloseTimeout)
 }
 
 // Stalled implements serve.StreamHandler. The client has taken no byte for so long that it
 // is probably gone (R424).
 func (k *socket) Stalled() {
-	k.disconnect(cutStalled, 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
+	k.disconnect(reasonStalled, 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
 }
 
 // disconnect counts and logs why the relay drops the socket, and closes it.
 func (k *socket) disconnect(why string, code int, reason string, timeout time.Duration) {
 	var detail string
-	if why == cutOverload {
+	if why == reasonOverload {
 		detail = k.w.BudgetReason()
 	}
 	closing := k.stopDelivery(reason, detail)
-	k.s.cut(k.peer, "websocket", why)
+	k.s.noteDisconnect(k.peer, "websocket", why)
 	k.closeWith(code, reason, timeout, closing)
 }
 
@@ -89,7 +89,7 @@ func (k *socket) stopDelivery(reason, detail string) []byte {
 	for _, p := range k.peer.Member().Delivered() {
 		delivered = append(delivered, aep.Delivered{IDRaw: idRawOf(p.Sub), Session: p.Session, Epoch: p.Epoch, Seq: p.Seq})
 	}
-	if k.heartbeat() != 0 && affectsCrowd(reason) {
+	if k.heartbeat() != 0 && endsManyConnections(reason) {
 		return entry.TextFrame(aep.AppendClosingRetry(nil, reason, detail, delivered, k.s.reconnects.reserve(k.peer.Now())))
 	}
 	return entry.TextFrame(aep.AppendClosingDetail(nil, reason, detail, delivered))
@@ -104,7 +104,7 @@ func (k *socket) OnTimer() {
 	case k.Greeting.Load() == nil:
 		k.helloRequired()
 	case k.peer.Now().Sub(k.peer.LastHeard()) >= silence:
-		k.disconnect(cutSilent, 1001, "timeout", serve.CloseTimeout)
+		k.disconnect(reasonSilent, 1001, "timeout", serve.CloseTimeout)
 	default:
 		now := k.peer.Now()
 		k.peer.Urgent(wsframe.AppendPing(entry.TextFrame(aep.AppendPing(nil, now.UnixMilli())), nil)) // both in one write

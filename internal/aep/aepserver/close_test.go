@@ -102,8 +102,8 @@ func TestStalledStream(t *testing.T) {
 		t.Errorf("reset %v and %v, gone %v and %v; want the first two reset", dead.Aborted, replay.Aborted, slow.Gone(), slowReplay.Gone())
 	}
 	r.WantCounts("one live stream is left", 0, 1)
-	if cuts := r.Surface.Counters().Disconnects; cuts[aepserver.CutStalled] != 2 {
-		t.Errorf("cuts %v", cuts)
+	if disconnects := r.Surface.Counters().Disconnects; disconnects[aepserver.ReasonStalled] != 2 {
+		t.Errorf("disconnects %v", disconnects)
 	}
 	for _, w := range []*aeptest.Wire{slow, slowReplay} {
 		w.Room(1 << 20)
@@ -118,7 +118,7 @@ func TestStalledStream(t *testing.T) {
 }
 
 // TestSocketFarewells: what is queued for at most 2 s, then closing and
-// Close 1001; whoever does not finish the handshake in 2 s more is cut (W38).
+// Close 1001; whoever does not finish the handshake in 2 s more is disconnected (W38).
 // Covers R462.
 func TestSocketFarewells(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<20)
@@ -149,11 +149,11 @@ func TestSocketFarewells(t *testing.T) {
 	r.Pass(2 * aeptest.Tick)
 	for name, w := range map[string]*aeptest.Wire{"idle": idle, "late": late} {
 		if !w.Aborted {
-			t.Errorf("R462: %s ignores the Close and is not cut after 2 s", name)
+			t.Errorf("R462: %s ignores the Close and is not disconnected after 2 s", name)
 		}
 	}
 	if dead.Gone() {
-		t.Error("a socket that reads nothing is cut before its Close had 2 s")
+		t.Error("a socket that reads nothing is disconnected before its Close had 2 s")
 	}
 	dead.Room(1 << 20)
 	r.Run()

@@ -11,12 +11,12 @@ import (
 func (s *Surface) ShareCommits() { s.store.ShareCommits(max(s.cfg.Delay, s.cfg.MinDelay)) }
 
 // OnHeldInput implements serve.HoldHandler.
-func (k *socket) OnHeldInput() { k.hurryCommit() }
+func (k *socket) OnHeldInput() { k.requestCommit() }
 
-// hurryCommit ends the wait of the socket's events, if it has any.
-func (k *socket) hurryCommit() {
+// requestCommit ends the wait of the socket's events, if it has any.
+func (k *socket) requestCommit() {
 	if k.unstoredBytes > 0 && k.s.store.SharesCommits() {
-		k.s.store.Hurry(k.w.Worker)
+		k.s.store.RequestCommit(k.w.Worker)
 	}
 }
 

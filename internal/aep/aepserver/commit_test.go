@@ -21,7 +21,7 @@ func padded(seq uint64, bytes int) string {
 
 // Covers R803, R1910.
 func TestEventsPassAPingThatWaits(t *testing.T) {
-	for name, pings := range map[string]int{"a few pings": 3, "more than can be owed": 3 * aepserver.MaxOwedPongs} {
+	for name, pings := range map[string]int{"a few pings": 3, "more than can be deferred": 3 * aepserver.MaxDeferredPongs} {
 		t.Run(name, func(t *testing.T) {
 			aeptest.WithSharedCommits(t, func(t *testing.T, r *aeptest.Rig) {
 				w := r.JoinAs("blue")
@@ -34,7 +34,7 @@ func TestEventsPassAPingThatWaits(t *testing.T) {
 				if got := w.Text(); got != want {
 					t.Errorf("got %q, want %q", got, want)
 				}
-				if commits := r.Journal.Stats().Batches; pings <= aepserver.MaxOwedPongs && commits != 1 {
+				if commits := r.Journal.Stats().Batches; pings <= aepserver.MaxDeferredPongs && commits != 1 {
 					t.Errorf("%d commits", commits)
 				}
 			})

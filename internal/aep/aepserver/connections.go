@@ -41,8 +41,8 @@ func (s *Surface) connections(x *serve.Exchange, grant *auth.Grant) {
 	case limit != "" && count == 0:
 		respond(x, 200, queryFields, s.NoConnections(grant))
 	default:
-		s.runInLane(x, grant, jsonType.Value, func(ln *listing.Queue) ([]byte, error) {
-			return s.queries.Connections(ln, grant, listing.ConnectionPage{Count: count, From: from}), nil
+		s.runInQueue(x, grant, jsonType.Value, func(queue *listing.Queue) ([]byte, error) {
+			return s.queries.Connections(queue, grant, listing.ConnectionPage{Count: count, From: from}), nil
 		})
 	}
 }

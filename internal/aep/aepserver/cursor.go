@@ -37,10 +37,10 @@ func parseSince(text string, now time.Time) (t time.Time, ok bool) {
 	return units.ParseTime(strings.Replace(text, " ", "+", 1), now, units.Ages{})
 }
 
-// getFate implements GET /cursor, which says whether the history still has the place that a
+// getCursorStatus implements GET /cursor, which says whether the history still has the place that a
 // cursor names. A publisher asks so that it can resend what was lost, so the right to
 // publish is enough (R839).
-func (s *Surface) getFate(x *serve.Exchange, g *auth.Grant) {
+func (s *Surface) getCursorStatus(x *serve.Exchange, g *auth.Grant) {
 	if !s.guarded(x) || (!g.Can(auth.Observe) && !permitted(x, g, auth.Publish)) {
 		return
 	}
@@ -52,13 +52,13 @@ func (s *Surface) getFate(x *serve.Exchange, g *auth.Grant) {
 	}
 	x.Keep()
 	w := s.worker(x.Worker())
-	s.store.CursorStatus(g.Fleet, at, func(fate history.CursorStatus, err error) {
+	s.store.CursorStatus(g.Fleet, at, func(status history.CursorStatus, err error) {
 		w.OnLoop(func() {
 			if err != nil {
 				s.retryLater(x, 503, err.Error())
 				return
 			}
-			respond(x, 200, queryFields, []byte(`{"state":"`+fate+`"}`))
+			respond(x, 200, queryFields, []byte(`{"state":"`+status+`"}`))
 		})
 	})
 }

@@ -34,8 +34,8 @@ func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
 	case s.store.Durable():
 		s.findAndDelete(x, g, d)
 	default:
-		s.runInLane(x, g, jsonType.Value, func(ln *listing.Queue) (body []byte, err error) {
-			s.queries.InTurn(ln, func() {
+		s.runInQueue(x, g, jsonType.Value, func(queue *listing.Queue) (body []byte, err error) {
+			s.queries.InTurn(queue, func() {
 				err = s.store.Delete(d.fleet, d.session, func(erasure string, _ error) { body = d.finish(erasure) })
 			})
 			return body, err

@@ -3,11 +3,11 @@ package aepserver
 // These are for the tests in package aepserver_test.
 const (
 	AwaitedBytes       = awaitedBytes
-	CutStalled         = cutStalled
+	ReasonStalled      = reasonStalled
 	FleetFilterRefusal = fleetFilterRefusal
 	FromWarning        = fromWarning
 	LeastLimitBytes    = leastLimitBytes
-	MaxOwedPongs       = maxOwedPongs
+	MaxDeferredPongs   = maxDeferredPongs
 	MaxUnstoredBytes   = maxUnstoredBytes
 	ThrottleCheck      = throttleCheck
 )

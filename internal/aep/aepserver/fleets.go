@@ -20,8 +20,8 @@ func (s *Surface) getFleets(x *serve.Exchange, g *auth.Grant) {
 		forbid(x, -1, "the counts cover a whole fleet, and this token has a filter")
 		return
 	}
-	s.runInLane(x, g, jsonType.Value, func(ln *listing.Queue) (body []byte, err error) {
-		s.queries.InTurn(ln, func() { body, err = json.Marshal(s.fleetsSeenBy(g)) })
+	s.runInQueue(x, g, jsonType.Value, func(queue *listing.Queue) (body []byte, err error) {
+		s.queries.InTurn(queue, func() { body, err = json.Marshal(s.fleetsSeenBy(g)) })
 		return body, err
 	})
 }

@@ -78,15 +78,15 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	text, _ := http1.QueryValue(x.Head.RawQuery, "since")
 	switch since, valid := parseSince(text, x.Now()); {
 	case text == "" && q.Resume.IsFirst():
-		s.runInLane(x, g, jsonType.Value, func(ln *listing.Queue) ([]byte, error) {
-			body := s.queries.PlainSessions(ln, q)
+		s.runInQueue(x, g, jsonType.Value, func(queue *listing.Queue) ([]byte, error) {
+			body := s.queries.PlainSessions(queue, q)
 			return aep.WithOutdated(aep.WithCeiling(body, q.Ceiling), s.outage().Outdated), nil
 		})
 	case text == "" || !valid:
 		respond(x, 400, textCORSFields, []byte("since must be an RFC 3339 time, or a duration such as 90m or 2d\n"))
 	default:
-		s.runInLane(x, g, jsonType.Value, func(ln *listing.Queue) ([]byte, error) {
-			body, err := s.queries.SessionsSince(ln, q, since.UnixMilli())
+		s.runInQueue(x, g, jsonType.Value, func(queue *listing.Queue) ([]byte, error) {
+			body, err := s.queries.SessionsSince(queue, q, since.UnixMilli())
 			return aep.WithOutdated(aep.WithCeiling(body, q.Ceiling), s.outage().Outdated), err
 		})
 	}
@@ -112,18 +112,18 @@ func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
 		respond(x, 400, textCORSFields, []byte("the query parameter session is missing; GET /sessions lists the sessions\n"))
 		return
 	}
-	s.runInLane(x, g, jsonType.Value, func(ln *listing.Queue) ([]byte, error) { return s.queries.LastEvents(ln, name, q) })
+	s.runInQueue(x, g, jsonType.Value, func(queue *listing.Queue) ([]byte, error) { return s.queries.LastEvents(queue, name, q) })
 }
 
 // invalidQuery is a mistake in a request's parameters that was found off the loop.
 type invalidQuery struct{ error }
 
-// runInLane answers x with the result of build, which it calls off the loop. An error
+// runInQueue answers x with the result of build, which it calls off the loop. An error
 // is a message for the client. Loop only.
-func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, contentType string, build func(*listing.Queue) ([]byte, error)) {
-	ln, err := s.queries.QueueOf(g)
+func (s *Surface) runInQueue(x *serve.Exchange, g *auth.Grant, contentType string, build func(*listing.Queue) ([]byte, error)) {
+	queue, err := s.queries.QueueOf(g)
 	if err == nil {
-		err = ln.Enter()
+		err = queue.Enter()
 	}
 	if err != nil {
 		unavailable(x, err.Error())
@@ -133,16 +133,16 @@ func (s *Surface) runInLane(x *serve.Exchange, g *auth.Grant, contentType string
 	l := x.Loop()
 	go func() {
 		var body []byte
-		defer l.Later(func() { s.answerQuery(x, ln, contentType, body, err) })
+		defer l.Later(func() { s.answerQuery(x, queue, contentType, body, err) })
 		defer l.Recover()
-		body, err = build(ln)
+		body, err = build(queue)
 	}()
 }
 
 // answerQuery sends a query's body, which is nil after a panic or at shutdown.
 // Loop only.
-func (s *Surface) answerQuery(x *serve.Exchange, ln *listing.Queue, contentType string, body []byte, err error) {
-	ln.Leave()
+func (s *Surface) answerQuery(x *serve.Exchange, queue *listing.Queue, contentType string, body []byte, err error) {
+	queue.Leave()
 	switch {
 	case s.store.IsShut():
 		unavailable(x, "shutting down")
@@ -153,7 +153,7 @@ func (s *Surface) answerQuery(x *serve.Exchange, ln *listing.Queue, contentType 
 	case body == nil:
 		respond(x, 500, textCORSFields, []byte("cannot read the sessions\n"))
 	default:
-		release, err := ln.Hold(len(body))
+		release, err := queue.Hold(len(body))
 		if err != nil {
 			unavailable(x, err.Error())
 			return

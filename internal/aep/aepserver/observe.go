@@ -13,32 +13,32 @@ import (
 // Reasons for which the relay ends a consumer: a fixed set, so that they can be
 // labels.
 const (
-	cutHard     = "hard-limit"  // owes more than the hard limit (R422)
-	cutOverrun  = "log-overrun" // the log has moved past it (R423)
-	cutStalled  = "stalled"     // took nothing for 90 s (R424)
-	cutPanic    = "internal-error"
-	cutSilent   = "silent"         // nothing heard for 90 s (R331)
-	cutNoHello  = "hello-required" // no hello, or something else first (R306, R308)
-	cutVersion  = "version-unsupported"
-	cutBinary   = "binary-unsupported"
-	cutBigHello = "hello-too-large"
-	cutOverload = "overload" // no memory for its input (R46)
-	cutRevoked  = "token-revoked"
-	cutExpired  = "token-expired"
-	cutShutdown = "shutdown"
-	cutOperator = serve.ReasonOperator
+	reasonHardLimit = "hard-limit"  // owes more than the hard limit (R422)
+	reasonOverrun   = "log-overrun" // the log has moved past it (R423)
+	reasonStalled   = "stalled"     // took nothing for 90 s (R424)
+	reasonPanic     = "internal-error"
+	reasonSilent    = "silent"         // nothing heard for 90 s (R331)
+	reasonNoHello   = "hello-required" // no hello, or something else first (R306, R308)
+	reasonVersion   = "version-unsupported"
+	reasonBinary    = "binary-unsupported"
+	reasonBigHello  = "hello-too-large"
+	reasonOverload  = "overload" // no memory for its input (R46)
+	reasonRevoked   = "token-revoked"
+	reasonExpired   = "token-expired"
+	reasonShutdown  = "shutdown"
+	reasonOperator  = serve.ReasonOperator
 )
 
-var cutReasons = [...]string{
-	cutHard, cutOverrun, cutStalled, cutPanic, cutSilent, cutNoHello, cutVersion, cutBinary, cutBigHello, cutOverload,
-	cutRevoked, cutExpired, cutShutdown, cutOperator,
+var disconnectReasons = [...]string{
+	reasonHardLimit, reasonOverrun, reasonStalled, reasonPanic, reasonSilent, reasonNoHello, reasonVersion, reasonBinary, reasonBigHello, reasonOverload,
+	reasonRevoked, reasonExpired, reasonShutdown, reasonOperator,
 }
 
-// cutCounters counts by reason. Any goroutine.
-type cutCounters [len(cutReasons)]atomic.Int64
+// disconnectCounters counts by reason. Any goroutine.
+type disconnectCounters [len(disconnectReasons)]atomic.Int64
 
-func (c *cutCounters) add(why string) {
-	for i, reason := range cutReasons {
+func (c *disconnectCounters) add(why string) {
+	for i, reason := range disconnectReasons {
 		if reason == why {
 			c[i].Add(1)
 		}
@@ -48,11 +48,11 @@ func (c *cutCounters) add(why string) {
 func reasonOf(c fanout.Cut) string {
 	switch c {
 	case fanout.CutHard:
-		return cutHard
+		return reasonHardLimit
 	case fanout.CutOverrun:
-		return cutOverrun
+		return reasonOverrun
 	}
-	return cutPanic
+	return reasonPanic
 }
 
 // Counters are what the surface has counted since it was made.
@@ -71,15 +71,15 @@ func (s *Surface) Counters() Counters {
 	c := Counters{
 		Counters:    s.hub.Counters(),
 		Traffic:     s.store.Traffic(),
-		Disconnects: make(map[string]int64, len(cutReasons)),
+		Disconnects: make(map[string]int64, len(disconnectReasons)),
 		Exported:    s.exports.Totals(),
 	}
 	c.Watches, c.Snapshots = s.watches.Counts()
 	for _, f := range s.hub.All() {
 		c.Claims += f.Claims.Len()
 	}
-	for i, reason := range cutReasons {
-		c.Disconnects[reason] = s.cuts[i].Load()
+	for i, reason := range disconnectReasons {
+		c.Disconnects[reason] = s.disconnects[i].Load()
 	}
 	return c
 }
@@ -93,11 +93,11 @@ func (s *Surface) UnusedExports() []otlpintake.Unused { return s.exports.Unused(
 
 // cut counts a connection that the relay ends, and logs it unless the reason is
 // a shutdown. The line has no query or token (R15).
-func (s *Surface) cut(p *serve.Peer, kind, why string) {
+func (s *Surface) noteDisconnect(p *serve.Peer, kind, why string) {
 	p.NoteEnd(why)
-	s.cuts.add(why)
+	s.disconnects.add(why)
 	s.dropped.Add(p.Member().QueuedBytes())
-	if why == cutShutdown {
+	if why == reasonShutdown {
 		return
 	}
 	skipped, ok := s.lines.Allow(p.Now())

@@ -28,12 +28,12 @@ func (st *eventStream) Identity() serve.Identity { return identityOf(st.grant, "
 
 // Disconnect implements serve.DisconnectHandler. The closing frame says where to
 // resume.
-func (k *socket) Disconnect() { k.disconnect(cutOperator, 1013, cutOperator, serve.CloseTimeout) }
+func (k *socket) Disconnect() { k.disconnect(reasonOperator, 1013, reasonOperator, serve.CloseTimeout) }
 
 // Disconnect implements serve.DisconnectHandler.
 func (st *eventStream) Disconnect() {
-	st.s.cut(st.peer, "sse", cutOperator)
-	st.endWith(cutOperator)
+	st.s.noteDisconnect(st.peer, "sse", reasonOperator)
+	st.endWith(reasonOperator)
 }
 
 // Refusals returns whose events were refused, and why. Any goroutine.

@@ -6,19 +6,19 @@ import (
 )
 
 const (
-	// Beyond maxOwedPongs, or with a longer t than maxOwedTBytes, a ping holds up the
+	// Beyond maxDeferredPongs, or with a longer t than maxDeferredTBytes, a ping holds up the
 	// socket's input like any other frame.
-	maxOwedPongs  = 8
-	maxOwedTBytes = 40
+	maxDeferredPongs  = 8
+	maxDeferredTBytes = 40
 	// awaitedBytes is how much a ping must confirm to end the wait for a shared commit.
 	// Whoever sends that much in 25 ms is likely to wait for the pong before sending more.
 	awaitedBytes = 4 << 10
 )
 
-// owedReplies is what a socket answers once earlier events are stored. A pong acknowledges
+// deferredReplies is what a socket answers once earlier events are stored. A pong acknowledges
 // those (R803), but the events behind the ping need not wait for it. Owned by the loop.
-type owedReplies struct {
-	pongs []owedPong // oldest first
+type deferredReplies struct {
+	pongs []deferredPong // oldest first
 	// refusal follows the last pong, because a client may take it for the answer to
 	// what it sent after that ping. Input is held meanwhile, so there is only one.
 	refusal []byte
@@ -26,10 +26,10 @@ type owedReplies struct {
 	slowed string
 }
 
-type owedPong struct {
+type deferredPong struct {
 	after  int32 // the unstored bytes that came before its ping
 	tBytes uint8
-	t      [maxOwedTBytes]byte
+	t      [maxDeferredTBytes]byte
 }
 
 // onPing answers the ping that the worker has just scanned from msg, now or after a commit.
@@ -40,22 +40,22 @@ func (k *socket) onPing(msg []byte) {
 		return
 	}
 	if k.unstoredBytes >= awaitedBytes {
-		k.hurryCommit()
+		k.requestCommit()
 	}
-	if k.owed == nil {
-		k.owed = new(owedReplies)
+	if k.deferred == nil {
+		k.deferred = new(deferredReplies)
 	}
-	if len(k.owed.pongs) == maxOwedPongs || len(t) > maxOwedTBytes {
+	if len(k.deferred.pongs) == maxDeferredPongs || len(t) > maxDeferredTBytes {
 		k.wait(forStored, msg)
 		return
 	}
-	pong := owedPong{after: k.unstoredBytes, tBytes: uint8(len(t))}
+	pong := deferredPong{after: k.unstoredBytes, tBytes: uint8(len(t))}
 	copy(pong.t[:], t)
-	k.owed.pongs = append(k.owed.pongs, pong)
+	k.deferred.pongs = append(k.deferred.pongs, pong)
 }
 
 // AnswersPending implements serve.PendingHandler.
-func (k *socket) AnswersPending() bool { return k.owed != nil && len(k.owed.pongs) > 0 }
+func (k *socket) AnswersPending() bool { return k.deferred != nil && len(k.deferred.pongs) > 0 }
 
 // replyAfterPongs sends a frame, but not before the pongs that are owed.
 func (k *socket) replyAfterPongs(frame []byte) {
@@ -63,19 +63,19 @@ func (k *socket) replyAfterPongs(frame []byte) {
 		k.peer.Reply(frame)
 		return
 	}
-	k.owed.refusal = frame
-	k.hurryCommit()
+	k.deferred.refusal = frame
+	k.requestCommit()
 	k.wait(forStored, nil)
 }
 
-// sendOwed sends what has waited for an event of that size. A socket's events are stored in order.
-func (k *socket) sendOwed(storedBytes int32) {
+// sendDeferred sends what has waited for an event of that size. A socket's events are stored in order.
+func (k *socket) sendDeferred(storedBytes int32) {
 	if !k.AnswersPending() {
 		return
 	}
-	owed := k.owed
-	waiting := owed.pongs[:0]
-	for _, pong := range owed.pongs {
+	deferred := k.deferred
+	waiting := deferred.pongs[:0]
+	for _, pong := range deferred.pongs {
 		pong.after -= storedBytes
 		if pong.after > 0 {
 			waiting = append(waiting, pong)
@@ -83,10 +83,10 @@ func (k *socket) sendOwed(storedBytes int32) {
 		}
 		k.sendPong(pong.t[:pong.tBytes])
 	}
-	owed.pongs = waiting
-	if len(waiting) == 0 && owed.refusal != nil {
-		k.peer.Reply(owed.refusal)
-		owed.refusal = nil
+	deferred.pongs = waiting
+	if len(waiting) == 0 && deferred.refusal != nil {
+		k.peer.Reply(deferred.refusal)
+		deferred.refusal = nil
 	}
 }
 
@@ -97,10 +97,10 @@ func (k *socket) noteSlowed(limit string) {
 	if !h.Senders && !h.Cursor && h.Heartbeat == 0 {
 		return
 	}
-	if k.owed == nil {
-		k.owed = new(owedReplies)
+	if k.deferred == nil {
+		k.deferred = new(deferredReplies)
 	}
-	k.owed.slowed = limit
+	k.deferred.slowed = limit
 }
 
 // sendPong answers a ping. t is its member of that name as JSON, or empty.
@@ -119,10 +119,10 @@ func (k *socket) sendPong(t []byte) {
 	} else {
 		pong = aep.AppendPong(scratch[:0], t)
 	}
-	if k.owed != nil && k.owed.slowed != "" {
-		pong = aep.WithSlowed(pong, k.owed.slowed)
-		k.owed.slowed = ""
+	if k.deferred != nil && k.deferred.slowed != "" {
+		pong = aep.WithSlowed(pong, k.deferred.slowed)
+		k.deferred.slowed = ""
 	}
 	k.peer.Reply(entry.TextFrame(pong))
-	k.s.store.NoteAcknowledged(k.w.Worker, &k.pace)
+	k.s.store.NoteAcknowledged(k.w.Worker, &k.acks)
 }

@@ -19,10 +19,10 @@ const (
 	hardBytes = 8_388_608
 )
 
-// owe publishes notice events until a socket that takes nothing owes exactly
+// fillBacklog publishes notice events until a socket that reads nothing has a backlog of exactly
 // bytes more, waits until it counts as stalled, and returns
 // the next sequence number.
-func owe(r *aeptest.Rig, bytes, seq int) int {
+func fillBacklog(r *aeptest.Rig, bytes, seq int) int {
 	r.T.Helper()
 	frame := func(seq, pad int) int {
 		n := len(aeptest.Notice(seq, pad))
@@ -71,7 +71,7 @@ func TestLowSeveritiesAreDroppedOverTheSoftLimit(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
 	w := r.Socket()
 	w.Stall()
-	first := owe(r, softBytes+1, 0)
+	first := fillBacklog(r, softBytes+1, 0)
 	severities := []string{"debug", "info", "", "notice", "warning", "error", "critical", "debug"}
 	publish := func(seq int) (want []int) {
 		for i, severity := range severities {
@@ -106,7 +106,7 @@ func TestEventAtTheSoftLimitIsKept(t *testing.T) {
 		r := aeptest.NewRig(t, 64<<20)
 		w := r.Socket()
 		w.Stall()
-		seq := owe(r, softBytes+over, 0)
+		seq := fillBacklog(r, softBytes+over, 0)
 		r.Post(relaytest.Event{Session: "s", Seq: uint64(seq), Severity: "info"}.JSON())
 		w.Room(64 << 20)
 		r.Run()
@@ -127,7 +127,7 @@ func TestConsumerEndsAboveTheHardLimit(t *testing.T) {
 		r := aeptest.NewRig(t, 64<<20)
 		w := r.Socket()
 		w.Stall()
-		seq := owe(r, hardBytes+over, 0)
+		seq := fillBacklog(r, hardBytes+over, 0)
 		r.WantCounts("before", 1, 1)
 		r.Post(aeptest.Notice(seq, 3<<20))
 		if ends {
@@ -163,14 +163,14 @@ func TestStreamIsResetAboveTheHardLimit(t *testing.T) {
 	w.Room(1000)
 	for seq := 0; !w.Aborted; seq++ {
 		if seq > 10 {
-			t.Fatal("a stream may owe any amount")
+			t.Fatal("the backlog of a stream has no limit")
 		}
 		r.Post(aeptest.Notice(seq, 1<<20))
 		r.Pass(time.Second)
 	}
-	r.WantCounts("cut", 0, 0)
+	r.WantCounts("disconnected", 0, 0)
 	if got := w.Text(); len(got) != 1000 || strings.Contains(got, "shutting-down") || strings.Contains(got, "\r\n0\r\n\r\n") {
-		t.Errorf("a cut stream got %d bytes that end in %q, want 1,000 of its first event", len(got), fmt.Sprintf("%.50s", got[max(0, len(got)-50):]))
+		t.Errorf("a disconnected stream got %d bytes that end in %q, want 1,000 of its first event", len(got), fmt.Sprintf("%.50s", got[max(0, len(got)-50):]))
 	}
 	if n := r.Worker.Conns(); n != 0 {
 		t.Errorf("%d connections are left", n)

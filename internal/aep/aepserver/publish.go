@@ -45,7 +45,7 @@ func (k *socket) onEvent(msg []byte) {
 	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes && int(k.unstoredBytes) >= k.s.store.AheadBytes():
 		// A command must not overtake the socket's earlier events, which its answer would
 		// acknowledge (R803). And one socket must not fill the journal's budget alone.
-		k.hurryCommit()
+		k.requestCommit()
 		k.wait(forStored, msg)
 		return
 	case !isCommand && !k.s.store.Accepts(k.fleet):
@@ -191,7 +191,7 @@ func (k *socket) dropThrottled() {
 // unless they could overtake it.
 func (k *socket) submit(ev *aep.Event) {
 	sub := store.Submission{Worker: k.w.Worker, Fleet: k.fleet, From: k, Sender: k, Pipelined: true}
-	sub.MayWait = k.s.store.MayWait(k.w.Worker, &k.pace, ev)
+	sub.MayWait = k.s.store.MayWait(k.w.Worker, &k.acks, ev)
 	k.unstoredBytes += unstoredSize(ev)
 	k.chargeUnstored(ev, 1)
 	if k.s.store.SubmitOne(sub, ev) == store.Blocked {
@@ -215,13 +215,13 @@ func (k *socket) OnStored(ev *aep.Event, err error) {
 		err = nil // the event is settled, so the socket goes on
 	}
 	if err != nil && !errors.Is(err, history.ErrFull) {
-		k.owed = nil
+		k.deferred = nil
 	}
 	switch {
 	case err == nil:
-		k.sendOwed(unstoredSize(ev))
+		k.sendDeferred(unstoredSize(ev))
 		if k.unstoredBytes == 0 && k.waitsFor == forStored {
-			k.s.store.NoteAcknowledged(k.w.Worker, &k.pace)
+			k.s.store.NoteAcknowledged(k.w.Worker, &k.acks)
 			k.wake(forStored)
 		}
 	case !k.peer.Receives():
@@ -254,6 +254,6 @@ func (k *socket) abandon(ev *aep.Event, reason string) {
 	if k.peer.Gone() { // its Close frame is out already
 		return
 	}
-	k.s.cut(k.peer, "websocket", cutOverload)
+	k.s.noteDisconnect(k.peer, "websocket", reasonOverload)
 	k.closeWith(1013, aep.ReasonBackpressure, serve.CloseTimeout, k.stopDelivery(aep.ReasonBackpressure, reason))
 }

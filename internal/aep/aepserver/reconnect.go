@@ -42,15 +42,15 @@ func (r *reconnectSchedule) reserveForStream(now time.Time) (millis int) {
 	return int((minStreamWait + r.reserve(now)).Milliseconds())
 }
 
-// affectsCrowd reports whether the relay ends many connections at once for that reason.
-func affectsCrowd(reason string) bool {
+// endsManyConnections reports whether the relay ends many connections at once for that reason.
+func endsManyConnections(reason string) bool {
 	return reason == aep.ReasonShuttingDown || reason == reasonUnready || reason == reasonReset
 }
 
 // lastBlock says why the stream ends and, if its client has asked for a heartbeat, when to
 // return. Other clients keep the wait of their first block.
 func (st *eventStream) lastBlock(why string) []byte {
-	if st.heartbeatMillis == 0 || !affectsCrowd(why) {
+	if st.heartbeatMillis == 0 || !endsManyConnections(why) {
 		return st.comment(why)
 	}
 	return st.block(sse.AppendRetryOpen(nil, why, st.s.reconnects.reserveForStream(st.peer.Now())))

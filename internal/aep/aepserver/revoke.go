@@ -22,7 +22,7 @@ func (k *socket) EndIfRevoked() {
 		}
 		return
 	}
-	k.s.cut(k.peer, "websocket", why)
+	k.s.noteDisconnect(k.peer, "websocket", why)
 	refusal := entry.TextFrame(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: err.Error()}))
 	k.closeWith(1008, why, serve.CloseTimeout, refusal, k.stopDelivery(why, ""))
 }
@@ -37,7 +37,7 @@ func (st *eventStream) EndIfRevoked() {
 		}
 		return
 	}
-	st.s.cut(st.peer, "sse", why)
+	st.s.noteDisconnect(st.peer, "sse", why)
 	st.endWith(why)
 }
 
@@ -45,7 +45,7 @@ func (st *eventStream) EndIfRevoked() {
 // revocation, which all clients know (R3573).
 func (s *Surface) accessEnded(g *auth.Grant, f *hub.Fleet, now time.Time) (why string, err error) {
 	if f.Erased() {
-		return cutRevoked, errFleetErased
+		return reasonRevoked, errFleetErased
 	}
 	if err := s.cfg.Auth.Ended(g, now); err != nil {
 		return tokenFault(err), err

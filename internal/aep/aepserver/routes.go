@@ -59,7 +59,7 @@ func init() {
 		"/stream":          {reserves: "/stream", paced: true, cors: true, methods: methods{"GET": (*Surface).getStream}},
 		"/socket":          {reserves: "/socket", methods: methods{"GET": (*Surface).requireUpgrade}},
 		"/connections":     {reserves: "/connections", cors: true, methods: methods{"GET": (*Surface).getConnections}},
-		"/cursor":          {cors: true, methods: methods{"GET": (*Surface).getFate}},
+		"/cursor":          {cors: true, methods: methods{"GET": (*Surface).getCursorStatus}},
 		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
 		"/usage":           {cors: true, methods: methods{"GET": (*Surface).getUsage}},

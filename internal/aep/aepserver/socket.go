@@ -54,14 +54,14 @@ type socket struct {
 
 	// Owned by the loop.
 	grant         *auth.Grant
-	subs          *subscription // newest first; usually just one
-	claimed       *claimed      // nil while it has claimed nothing
-	owed          *owedReplies  // nil until a ping has waited for events, or an event for a rate
-	unstoredBytes int32         // of its events that are submitted but not stored
-	ending        bool          // the relay shuts down
+	subs          *subscription    // newest first; usually just one
+	claimed       *claimed         // nil while it has claimed nothing
+	deferred      *deferredReplies // nil until a ping has waited for events, or an event for a rate
+	unstoredBytes int32            // of its events that are submitted but not stored
+	ending        bool             // the relay shuts down
 	waitsFor      waitReason
 	caughtUp      bool // the postponed subscribe frame may proceed
-	pace          store.Pace
+	acks          store.AckPattern
 }
 
 // upgrade implements GET /socket.
@@ -88,12 +88,12 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 
 // OnBinary implements serve.SocketHandler. The protocol has only text messages (R306).
 func (k *socket) OnBinary([]byte) {
-	k.fail(cutBinary, &aep.ErrorFrame{Code: aep.CodeBinaryUnsupported, Detail: "messages are text"}, 1003, "")
+	k.fail(reasonBinary, &aep.ErrorFrame{Code: aep.CodeBinaryUnsupported, Detail: "messages are text"}, 1003, "")
 }
 
 // fail sends an error frame and closes.
 func (k *socket) fail(why string, f *aep.ErrorFrame, code int, reason string) {
-	k.s.cut(k.peer, "websocket", why)
+	k.s.noteDisconnect(k.peer, "websocket", why)
 	k.peer.Reply(entry.TextFrame(aep.AppendError(nil, f)))
 	k.peer.CloseSocket(code, reason, serve.CloseTimeout)
 }
@@ -162,7 +162,7 @@ func (k *socket) OnText(msg []byte) {
 		// It has no answer, and events claim when they are admitted, so it needs no commit.
 		k.onRelease()
 	case k.unstoredBytes > 0: // an answer would acknowledge those events (R803)
-		k.hurryCommit()
+		k.requestCommit()
 		k.wait(forStored, msg)
 	default:
 		k.onFrame(typ, msg)
@@ -181,20 +181,20 @@ func isEventType(typ []byte) bool {
 }
 
 func (k *socket) helloRequired() {
-	k.fail(cutNoHello, &aep.ErrorFrame{Code: aep.CodeHelloRequired, Detail: "the first message must be hello"}, 1002, "hello required")
+	k.fail(reasonNoHello, &aep.ErrorFrame{Code: aep.CodeHelloRequired, Detail: "the first message must be hello"}, 1002, "hello required")
 }
 
 func (k *socket) onHello(msg []byte) {
 	h, err := k.w.decodeHello(msg)
 	switch {
 	case errors.Is(err, aep.ErrHelloTooLarge):
-		k.fail(cutBigHello, &aep.ErrorFrame{Code: aep.CodeLimitExceeded, Detail: err.Error()}, 1008, "")
+		k.fail(reasonBigHello, &aep.ErrorFrame{Code: aep.CodeLimitExceeded, Detail: err.Error()}, 1008, "")
 		return
 	case err != nil || !h.VersionOK:
-		k.fail(cutVersion, &aep.ErrorFrame{Code: aep.CodeVersionUnsupported, Versions: true}, 1002, "version unsupported")
+		k.fail(reasonVersion, &aep.ErrorFrame{Code: aep.CodeVersionUnsupported, Versions: true}, 1002, "version unsupported")
 		return
 	case !k.fleet.Kept.Admits(h.SizeBytes()):
-		k.fail(cutOverload, &aep.ErrorFrame{Code: aep.CodeUnavailable, Detail: k.s.hub.KeptReason(), Temporary: true}, 1013, aep.ReasonBackpressure)
+		k.fail(reasonOverload, &aep.ErrorFrame{Code: aep.CodeUnavailable, Detail: k.s.hub.KeptReason(), Temporary: true}, 1013, aep.ReasonBackpressure)
 		return
 	}
 	k.fleet.Kept.Resize(0, h.SizeBytes())

@@ -82,7 +82,7 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 		return
 	}
 	if (s.store.Durable() && !req.live) || s.mayBeAhead(grant, req.plan) {
-		s.parkStream(x, grant, req)
+		s.openAfterCatchUp(x, grant, req)
 		return
 	}
 	s.openStream(x, grant, req)
@@ -427,7 +427,7 @@ func (st *eventStream) Replayed() {
 // (R427). A reader that the log overtakes with nothing queued is notified
 // instead, and its stream ends normally (R423).
 func (st *eventStream) Cut(c fanout.Cut) {
-	st.s.cut(st.peer, "sse", reasonOf(c))
+	st.s.noteDisconnect(st.peer, "sse", reasonOf(c))
 	if c == fanout.CutOverrun && st.peer.QueuedBytes() == 0 {
 		st.peer.Send(st.comment("overrun"))
 		st.peer.EndStream()
@@ -438,14 +438,14 @@ func (st *eventStream) Cut(c fanout.Cut) {
 
 // Stalled implements serve.StreamHandler.
 func (st *eventStream) Stalled() {
-	st.s.cut(st.peer, "sse", cutStalled)
+	st.s.noteDisconnect(st.peer, "sse", reasonStalled)
 	st.peer.Abort()
 }
 
 // OnTimer implements serve.StreamHandler.
 func (st *eventStream) OnTimer() {
 	if st.ending {
-		st.s.cuts.add(cutShutdown)
+		st.s.disconnects.add(reasonShutdown)
 		st.peer.Abort()
 		return
 	}

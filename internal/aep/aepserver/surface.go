@@ -49,16 +49,16 @@ type Config struct {
 type Surface struct {
 	// Immutable after construction.
 	listing.Overview
-	cfg          Config
-	hub          *hub.Hub
-	store        *store.Store
-	queries      *listing.Queries
-	exports      *otlpintake.Intake
-	router       *control.Router
-	watches      *listing.Watches
-	refusalLines *refusalLimits
-	parkedBodies *serve.Budget
-	workers      []*worker
+	cfg           Config
+	hub           *hub.Hub
+	store         *store.Store
+	queries       *listing.Queries
+	exports       *otlpintake.Intake
+	router        *control.Router
+	watches       *listing.Watches
+	refusalLines  *refusalLimits
+	waitingBodies *serve.Budget
+	workers       []*worker
 
 	// Each has its own lock.
 	replayers      sync.Map // by fleet
@@ -67,11 +67,11 @@ type Surface struct {
 	reconnects     reconnectSchedule
 
 	// Atomic.
-	boot    atomic.Pointer[bootTexts]
-	sealed  atomic.Bool // pings are not answered any more
-	cuts    cutCounters
-	erasing atomic.Int64 // requests under way
-	dropped atomic.Int64 // bytes owed to connections that were ended
+	boot        atomic.Pointer[bootTexts]
+	sealed      atomic.Bool // pings are not answered any more
+	disconnects disconnectCounters
+	erasing     atomic.Int64 // requests under way
+	dropped     atomic.Int64 // bytes owed to connections that were ended
 }
 
 // worker is what the surface has per loop. Owned by that loop.
@@ -108,11 +108,11 @@ func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, er
 // New returns the surface. Attach must be called before it serves.
 func New(cfg Config) *Surface {
 	aep.CompileDecoders()
-	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits(), parkedBodies: serve.NewBudget(maxParkedBodyBytes)}
+	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits(), waitingBodies: serve.NewBudget(maxWaitingBodyBytes)}
 	s.parameterLines = limit.Log{Count: 5, Interval: time.Minute} // a client that polls repeats its mistake
 	tick := cmp.Or(cfg.WatchTick, DefaultWatchTick)
 	s.hub = hub.New(&s.cfg.Config)
-	s.hub.Divide(s.parkedBodies, hub.HeldForBodies)
+	s.hub.Divide(s.waitingBodies, hub.HeldForBodies)
 	s.Overview = listing.NewOverview(s.hub)
 	s.store = store.New(s.hub, cfg.Boot, store.Hooks{EndPeers: endPeers, OnBoot: s.setBoot})
 	s.router = control.New(s.hub, s.store, tick)

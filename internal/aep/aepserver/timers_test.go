@@ -139,7 +139,7 @@ func TestHelloInTime(t *testing.T) {
 }
 
 // TestSilentPeerIsClosed: a peer from which nothing has come for 90 s is told its
-// positions, closed with 1001, and cut if it does not answer. Covers R331 and W24.
+// positions, closed with 1001, and disconnected if it does not answer. Covers R331 and W24.
 func TestSilentPeerIsClosed(t *testing.T) {
 	for name, heard := range map[string]string{
 		"nothing":       "",

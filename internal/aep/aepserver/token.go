@@ -34,9 +34,9 @@ func (s *Surface) authenticate(x *serve.Exchange) (*auth.Grant, error) {
 func tokenFault(err error) string {
 	switch {
 	case errors.Is(err, auth.ErrExpired):
-		return cutExpired
+		return reasonExpired
 	case errors.Is(err, auth.ErrRevoked):
-		return cutRevoked
+		return reasonRevoked
 	}
 	return aep.CodeUnauthorized
 }

@@ -36,11 +36,11 @@ func (s *Surface) getUsage(x *serve.Exchange, g *auth.Grant) {
 		values[name], _ = http1.QueryValue(x.Head.RawQuery, name)
 	}
 	now := x.Now()
-	s.runInLane(x, g, breakdown.FormatOf(values["format"]).ContentType(), func(ln *listing.Queue) ([]byte, error) {
+	s.runInQueue(x, g, breakdown.FormatOf(values["format"]).ContentType(), func(queue *listing.Queue) ([]byte, error) {
 		q, err := breakdown.ParseQuery(func(name string) string { return values[name] }, now) // it may read a zone's file
 		if err != nil {
 			return nil, invalidQuery{err}
 		}
-		return s.queries.Usage(ln, g, fleet, q, s.outage().Outdated), nil
+		return s.queries.Usage(queue, g, fleet, q, s.outage().Outdated), nil
 	})
 }

@@ -48,7 +48,7 @@ func (k *socket) PostponeAck() bool {
 		k.wait(forStored, nil)
 		return true
 	}
-	k.s.store.NoteAcknowledged(k.w.Worker, &k.pace)
+	k.s.store.NoteAcknowledged(k.w.Worker, &k.acks)
 	return false
 }
 

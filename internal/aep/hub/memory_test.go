@@ -248,7 +248,7 @@ func TestUnreadRepliesCount(t *testing.T) {
 		w.Stall()
 		w.Say(ping)
 	}
-	r.WantCounts("the second is cut", 1, 0)
+	r.WantCounts("the second is disconnected", 1, 0)
 	r.WantHeld("red", hub.HeldForFilters)
 	first.Room(1 << 20)
 	r.Run()

@@ -24,8 +24,8 @@ func (c *listCache) put(l listed) {
 }
 
 func (s *Queries) cachedBytes(f *hub.Fleet) int64 {
-	if ln, ok := s.lanes.Load(f); ok {
-		if c := ln.(*Queue).cache.Load(); c != nil {
+	if queue, ok := s.queues.Load(f); ok {
+		if c := queue.(*Queue).cache.Load(); c != nil {
 			return c.bytes.Load()
 		}
 	}
@@ -34,7 +34,7 @@ func (s *Queries) cachedBytes(f *hub.Fleet) int64 {
 
 // dropCache drops all of it, because a list may be using it.
 func (s *Queries) dropCache(f *hub.Fleet, _ int64) {
-	if ln, ok := s.lanes.Load(f); ok {
-		ln.(*Queue).cache.Store(nil)
+	if queue, ok := s.queues.Load(f); ok {
+		queue.(*Queue).cache.Store(nil)
 	}
 }

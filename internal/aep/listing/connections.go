@@ -41,12 +41,12 @@ func (o Overview) NoConnections(g *auth.Grant) []byte {
 }
 
 // Connections returns the body of GET /connections (R52), or nil at shutdown.
-func (s *Queries) Connections(ln *Queue, g *auth.Grant, part ConnectionPage) (body []byte) {
-	s.InTurn(ln, func() {
+func (s *Queries) Connections(queue *Queue, g *auth.Grant, part ConnectionPage) (body []byte) {
+	s.InTurn(queue, func() {
 		o := NewOverview(s.hub)
 		c, _ := o.CountsFor(g)
 		list := o.visibleSockets(g)
-		ln.turn.Yield()
+		queue.turn.Yield()
 		if g.Filter != nil {
 			c.Connections = int64(len(list))
 		}
@@ -57,7 +57,7 @@ func (s *Queries) Connections(ln *Queue, g *auth.Grant, part ConnectionPage) (bo
 		}
 		body = slices.Grow(body, textBytes(list))
 		for i, k := range list {
-			ln.turn.Yield()
+			queue.turn.Yield()
 			if i > 0 {
 				body = append(body, ',')
 			}

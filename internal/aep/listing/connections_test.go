@@ -72,8 +72,8 @@ func TestListsAndCountsStayWithinTheGrant(t *testing.T) {
 	}
 	for name, want := range map[string]int{"plain": 3, "wall": 2, "ann": 1, "red": 1, "pauser": 0} {
 		g, _ := r.Config.Auth.Authenticate(nil, "t-"+name, r.Clock.Now())
-		ln, _ := r.Queries.QueueOf(g)
-		list := string(r.Queries.Connections(ln, g, listing.ConnectionPage{}))
+		queue, _ := r.Queries.QueueOf(g)
+		list := string(r.Queries.Connections(queue, g, listing.ConnectionPage{}))
 		w := r.JoinAs(name)
 		for _, got := range []string{list, w.Answers(`{"type":"roster"}`)} {
 			if strings.Count(got, `"of-`) != want || strings.Count(list, `"fleet"`) != want {

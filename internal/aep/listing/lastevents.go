@@ -19,9 +19,9 @@ import (
 
 // LastEvents reads the first fleet that has a matching event, and names the
 // others (R671).
-func (s *Queries) LastEvents(ln *Queue, name string, q Query) ([]byte, error) {
-	ln.reading.Lock()
-	defer ln.reading.Unlock()
+func (s *Queries) LastEvents(queue *Queue, name string, q Query) ([]byte, error) {
+	queue.reading.Lock()
+	defer queue.reading.Unlock()
 	next := PageToken{cursor: cmp.Or(q.Resume.cursor, s.store.Head())}
 	var found eventPage
 	var members string
@@ -36,7 +36,7 @@ func (s *Queries) LastEvents(ln *Queue, name string, q Query) ([]byte, error) {
 		}
 		table, err := s.store.TableOf(f, name)
 		if err == nil {
-			err = s.collect(ln, &p, f, table, name)
+			err = s.collect(queue, &p, f, table, name)
 		}
 		switch {
 		case err != nil:
@@ -68,16 +68,16 @@ func (s *Queries) LastEvents(ln *Queue, name string, q Query) ([]byte, error) {
 
 // collect fills a page from a session's buffer, which may have events that the
 // history has trimmed, and from the history.
-func (s *Queries) collect(ln *Queue, p *eventPage, f *hub.Fleet, table *summary.Table, name string) error {
+func (s *Queries) collect(queue *Queue, p *eventPage, f *hub.Fleet, table *summary.Table, name string) error {
 	head := s.store.Head()
 	// After a restore, or a restart without a history, only the positions still count.
 	sameLog := p.upTo.Log == head.Log
 	if !sameLog {
 		p.upTo = head
 	}
-	s.InTurn(ln, func() {
+	s.InTurn(queue, func() {
 		for _, e := range slices.Backward(s.held(nil, f, name, p.Filter)) {
-			ln.turn.Yield()
+			queue.turn.Yield()
 			p.add(entry.EventOf(e), s.store.CursorOf(e))
 		}
 	})

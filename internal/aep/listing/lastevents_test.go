@@ -48,7 +48,7 @@ func TestPagesHaveEachEventOnceAndInOrder(t *testing.T) {
 					r.Evict()
 				}
 				if random.IntN(60) == 0 { // as at the bound
-					crowdOutSummary(r)
+					evictSummary(r)
 				}
 			}
 			slices.Sort(want)
@@ -99,8 +99,8 @@ func TestPagesStopAtTheSizeAskedFor(t *testing.T) {
 	})
 }
 
-// crowdOutSummary fills the memory for summaries until that of session s is dropped.
-func crowdOutSummary(r aeptest.PagingRig) {
+// evictSummary fills the memory for summaries until that of session s is dropped.
+func evictSummary(r aeptest.PagingRig) {
 	table, at := r.Hub.StoredFleet("blue").Summaries, summary.PlaceOf(r.Store.Head())
 	question := aeptest.Typed(0, "attention.requested", `,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
 	r.Hub.Summaries.SetHistoryBytes(0)

@@ -44,7 +44,7 @@ type Queries struct {
 
 	turns *share.Turns // a slot is taken after a lane's mu
 
-	lanes sync.Map // by *hub.Fleet, which is nil for plain tokens, or by observersLane
+	queues sync.Map // by *hub.Fleet, which is nil for plain tokens, or by observersKey
 }
 
 // NewQueries returns the queries of a node.
@@ -53,7 +53,7 @@ func NewQueries(h *hub.Hub, s *store.Store, r *control.Router) *Queries {
 	h.AddTable(&hub.Table{Name: "lists", Effect: "the next list of sessions takes longer", Bytes: q.cachedBytes, TrimTo: q.dropCache})
 	h.OnErase(func(e hub.Erasure) {
 		if e.Fleet != nil {
-			q.lanes.Delete(e.Fleet)
+			q.queues.Delete(e.Fleet)
 			q.dropCache(nil, 0) // of the readers of all fleets
 		}
 	})
@@ -145,9 +145,9 @@ func (p *page) add(item []byte) bool {
 
 func (p *page) join() []byte { return bytes.Join(p.items, []byte(",")) }
 
-// observersLane is the key for the grants that observe all fleets, which must not use up
+// observersKey is the key for the grants that observe all fleets, which must not use up
 // the operator's limits (R672).
-type observersLane struct{}
+type observersKey struct{}
 
 // QueueOf returns the lane for g's queries. The error is a message for the client.
 func (s *Queries) QueueOf(g *auth.Grant) (_ *Queue, err error) {
@@ -161,58 +161,58 @@ func (s *Queries) QueueOf(g *auth.Grant) (_ *Queue, err error) {
 	}
 	var key any = f
 	if g.AllFleets && !g.IsPlain() {
-		key = observersLane{}
+		key = observersKey{}
 	}
-	ln, _ := s.lanes.LoadOrStore(key, &Queue{
+	queue, _ := s.queues.LoadOrStore(key, &Queue{
 		fleet: name, unsent: serve.NewBudget(s.hub.Memory.Fit(maxUnsentBytes)),
 		plainLists: make(chan struct{}, maxLists), sinceLists: make(chan struct{}, maxLists),
 	})
 	if f != nil && f.Erased() { // a late query must not keep the fleet in memory
-		s.lanes.Delete(f)
+		s.queues.Delete(f)
 	}
-	return ln.(*Queue), nil
+	return queue.(*Queue), nil
 }
 
 // Enter counts a query until leave. The error is a message for the client.
-func (ln *Queue) Enter() error {
-	if ln.pending.Add(1) > maxQueries {
-		ln.Leave()
+func (queue *Queue) Enter() error {
+	if queue.pending.Add(1) > maxQueries {
+		queue.Leave()
 		return fmt.Errorf("more than %d session queries are waiting (fixed limit)", maxQueries)
 	}
 	return nil
 }
 
 // Leave ends a query.
-func (ln *Queue) Leave() { ln.pending.Add(-1) }
+func (queue *Queue) Leave() { queue.pending.Add(-1) }
 
 // Count returns how many queries run or wait in the lane.
-func (ln *Queue) Count() int64 { return ln.pending.Load() }
+func (queue *Queue) Count() int64 { return queue.pending.Load() }
 
 // Hold counts a response as unsent until release is called. The error is a message for
 // the client.
-func (ln *Queue) Hold(bytes int) (release func(), err error) {
-	size := min(int64(bytes), ln.unsent.LimitBytes()) // one event may be larger
-	if !ln.unsent.Take(size) {
-		return nil, fmt.Errorf("unread responses to session queries exceed %d bytes (fixed limit)", ln.unsent.LimitBytes())
+func (queue *Queue) Hold(bytes int) (release func(), err error) {
+	size := min(int64(bytes), queue.unsent.LimitBytes()) // one event may be larger
+	if !queue.unsent.Take(size) {
+		return nil, fmt.Errorf("unread responses to session queries exceed %d bytes (fixed limit)", queue.unsent.LimitBytes())
 	}
-	return func() { ln.unsent.Give(size) }, nil
+	return func() { queue.unsent.Give(size) }, nil
 }
 
 // InTurn calls read with the lane's mu held while no other query reads memory,
 // unless the relay is shutting down. Long reads call ln.turn.Yield.
-func (s *Queries) InTurn(ln *Queue, read func()) {
-	s.takeTurn(ln, func() {
+func (s *Queries) InTurn(queue *Queue, read func()) {
+	s.takeTurn(queue, func() {
 		if !s.store.IsShut() {
 			read()
 		}
 	})
 }
 
-func (s *Queries) takeTurn(ln *Queue, read func()) {
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
-	s.turns.Do(ln.fleet, func(turn *share.Turn) {
-		ln.turn = turn
+func (s *Queries) takeTurn(queue *Queue, read func()) {
+	queue.mu.Lock()
+	defer queue.mu.Unlock()
+	s.turns.Do(queue.fleet, func(turn *share.Turn) {
+		queue.turn = turn
 		read()
 	})
 }
@@ -220,22 +220,22 @@ func (s *Queries) takeTurn(ln *Queue, read func()) {
 // inSlices is InTurn for a read that also gives way to the queries of its own lane (R3243).
 // read calls pause often. A fleet begins one turn at a time, so read is a coroutine that
 // ends its turn there, and goes on in a new one.
-func (s *Queries) inSlices(ln *Queue, read func(pause func())) {
+func (s *Queries) inSlices(queue *Queue, read func(pause func())) {
 	resume, stop := iter.Pull(func(endTurn func(struct{}) bool) {
 		if s.store.IsShut() {
 			return
 		}
 		began := time.Now()
 		read(func() {
-			if ln.Count() > 1 && time.Since(began) >= share.Slice {
+			if queue.Count() > 1 && time.Since(began) >= share.Slice {
 				endTurn(struct{}{})
 				began = time.Now()
 			}
-			ln.turn.Yield()
+			queue.turn.Yield()
 		})
 	})
 	defer stop()
 	for more := true; more; {
-		s.takeTurn(ln, func() { _, more = resume() })
+		s.takeTurn(queue, func() { _, more = resume() })
 	}
 }

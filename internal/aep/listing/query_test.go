@@ -30,13 +30,13 @@ func FuzzPageToken(f *testing.F) {
 }
 
 // Covers R3243.
-func TestALongReadGivesWayToItsOwnLane(t *testing.T) {
+func TestALongReadYieldsToItsOwnQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, ln := &Queries{store: new(store.Store), turns: share.NewTurns(1, nil)}, new(Queue)
-		ln.pending.Store(2)
+		s, queue := &Queries{store: new(store.Store), turns: share.NewTurns(1, nil)}, new(Queue)
+		queue.pending.Store(2)
 		steps, waited := 0, 0
-		s.inSlices(ln, func(pause func()) {
-			go s.InTurn(ln, func() { waited = steps })
+		s.inSlices(queue, func(pause func()) {
+			go s.InTurn(queue, func() { waited = steps })
 			for range 100 {
 				time.Sleep(share.Slice)
 				steps++

@@ -39,19 +39,19 @@ func (l listed) text(filter *aep.Filter, ceiling aep.Ceiling, remote control.Rem
 }
 
 // PlainSessions returns the body of GET /sessions without since, or nil at shutdown.
-func (s *Queries) PlainSessions(ln *Queue, q Query) (body []byte) {
-	ln.plainLists <- struct{}{}
-	defer func() { <-ln.plainLists }()
+func (s *Queries) PlainSessions(queue *Queue, q Query) (body []byte) {
+	queue.plainLists <- struct{}{}
+	defer func() { <-queue.plainLists }()
 	var chosen []listed
 	var more, omitted bool
-	s.inSlices(ln, func(pause func()) {
-		r := s.newLister(ln, q, pause)
+	s.inSlices(queue, func(pause func()) {
+		r := s.newLister(queue, q, pause)
 		chosen, more = r.choose(r.bufferedSessions())
 		omitted = slices.ContainsFunc(q.Fleets, r.omitsInMemory)
 	})
 	omitted = omitted || s.omitsCataloged(q)
 	remote := s.claimsOn(q.Grant, chosen)
-	s.inSlices(ln, func(pause func()) {
+	s.inSlices(queue, func(pause func()) {
 		p := plainPage(q, chosen, remote, pause)
 		body = fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s}`, s.store.Boot(), p.join(), more || p.more, flagText("omitted", omitted))
 	})
@@ -79,11 +79,11 @@ type lister struct {
 	events  []*aep.Event
 }
 
-func (s *Queries) newLister(ln *Queue, q Query, pause func()) *lister {
+func (s *Queries) newLister(queue *Queue, q Query, pause func()) *lister {
 	r := &lister{Query: q, s: s, pause: pause}
 	r.read = &listCache{view: q.Ceiling.String() + " " + q.Filter.Canonical(), sessions: map[session.Info]listed{}}
 	r.read.bytes.Store(int64(len(r.read.view)))
-	if last := ln.cache.Swap(r.read); last != nil && last.view == r.read.view {
+	if last := queue.cache.Swap(r.read); last != nil && last.view == r.read.view {
 		r.known = last.sessions
 	}
 	return r

@@ -14,13 +14,13 @@ import (
 )
 
 // SessionsSince lists a page of the sessions that were written since a time.
-func (s *Queries) SessionsSince(ln *Queue, q Query, millis int64) ([]byte, error) {
-	ln.sinceLists <- struct{}{}
-	defer func() { <-ln.sinceLists }()
+func (s *Queries) SessionsSince(queue *Queue, q Query, millis int64) ([]byte, error) {
+	queue.sinceLists <- struct{}{}
+	defer func() { <-queue.sinceLists }()
 	next := PageToken{cursor: cmp.Or(q.Resume.cursor, s.store.Head())}
 	list := sinceList{count: q.Count + 1} // the last shows that there are more
-	s.inSlices(ln, func(pause func()) {
-		r := s.newLister(ln, q, pause)
+	s.inSlices(queue, func(pause func()) {
+		r := s.newLister(queue, q, pause)
 		for _, f := range q.Fleets {
 			r.addSince(&list, f, millis)
 		}

@@ -29,21 +29,21 @@ func MayReadUsage(g *auth.Grant, fleet string) error {
 }
 
 // Usage returns the body of GET /usage, for all fleets that g sees or for the named one.
-func (s *Queries) Usage(ln *Queue, g *auth.Grant, fleet string, q breakdown.Query, outdated string) (body []byte) {
+func (s *Queries) Usage(queue *Queue, g *auth.Grant, fleet string, q breakdown.Query, outdated string) (body []byte) {
 	// Nodes learn of fleets in any order, and this one decides what becomes "other".
 	fleets := slices.SortedFunc(slices.Values(s.hub.FleetsOf(g)), func(a, b *hub.Fleet) int { return strings.Compare(a.Name, b.Name) })
-	s.InTurn(ln, func() {
-		b := breakdown.NewBuilder(q, ln.turn.Yield)
+	s.InTurn(queue, func() {
+		b := breakdown.NewBuilder(q, queue.turn.Yield)
 		first, last := q.UTCDays()
-		var books []*usage.FleetTotals
+		var totals []*usage.FleetTotals
 		for _, f := range fleets {
 			if fleet != "" && f.Name != fleet {
 				continue
 			}
-			books = append(books, f.Usage)
+			totals = append(totals, f.Usage)
 			f.Usage.Each(first, last, func(t usage.Total) { b.Add(f.Name, t) })
 		}
-		body = b.Text(s.hub.Usage.CompleteSince(books...), outdated)
+		body = b.Text(s.hub.Usage.CompleteSince(totals...), outdated)
 	})
 	return body
 }

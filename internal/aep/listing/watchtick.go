@@ -19,10 +19,10 @@ const (
 	// passGap is the least time between passes, so that a flood of questions is sent
 	// in batches.
 	passGap = 2 * time.Millisecond
-	// After a round of snapshots, the next waits for snapshotGap, or for snapshotRest
+	// After a round of snapshots, the next waits for snapshotGap, or for snapshotPauseFactor
 	// times as long as its sweeps or its copies of tables took. Those who ask meanwhile share it (R1128).
-	snapshotGap  = 20 * time.Millisecond
-	snapshotRest = 4
+	snapshotGap         = 20 * time.Millisecond
+	snapshotPauseFactor = 4
 	// postingsIdle is how long the tables keep their postings after the last snapshot.
 	postingsIdle = 30 * time.Second
 	// startsAtOnce bounds the watches that a loop starts in one call.
@@ -121,9 +121,9 @@ func (t *Watches) serveWatches() {
 	t.NoteChanges(true)
 	t.dropTables()
 	t.tickedAt = time.Time{}
-	tick, rested := time.NewTimer(t.tick), time.NewTimer(time.Until(t.snapshotAt))
+	tick, pauseEnd := time.NewTimer(t.tick), time.NewTimer(time.Until(t.snapshotAt))
 	defer tick.Stop()
-	defer rested.Stop()
+	defer pauseEnd.Stop()
 	always := make(chan struct{})
 	close(always)
 	var passed, polled <-chan time.Time // nil unless it waits for them
@@ -155,8 +155,8 @@ func (t *Watches) serveWatches() {
 		case <-ready:
 			t.takeTurn()
 		case <-t.wake:
-			rested.Reset(time.Until(t.snapshotAt))
-		case <-rested.C:
+			pauseEnd.Reset(time.Until(t.snapshotAt))
+		case <-pauseEnd.C:
 			if t.beginSnapshots() {
 				tick.Reset(t.tick)
 			}
@@ -275,7 +275,7 @@ func (t *Watches) beginSnapshots() (ticked bool) {
 	if len(requests) == 0 {
 		return false
 	}
-	rest := snapshotGap
+	pause := snapshotGap
 	ticked = time.Since(t.tickedAt) >= t.tick && t.hasChanges()
 	if ticked {
 		t.beginTick()
@@ -283,11 +283,11 @@ func (t *Watches) beginSnapshots() (ticked bool) {
 		for _, table := range t.tables {
 			sweeps += table.sweepTime
 		}
-		rest = max(rest, snapshotRest*sweeps)
+		pause = max(pause, snapshotPauseFactor*sweeps)
 	} else {
 		t.followFleets()
 	}
-	t.snapshotAt = time.Now().Add(rest)
+	t.snapshotAt = time.Now().Add(pause)
 	byFleet := map[*hub.Fleet][]snapshotRequest{}
 	for _, r := range requests {
 		byFleet[r.fleet] = append(byFleet[r.fleet], r)
@@ -336,8 +336,8 @@ func (t *Watches) sendSnapshot(round *snapshotRound) {
 			})
 		}
 	}
-	if rested := time.Now().Add(snapshotRest * time.Since(began)); rested.After(t.snapshotAt) {
-		t.snapshotAt = rested
+	if pauseEnd := time.Now().Add(snapshotPauseFactor * time.Since(began)); pauseEnd.After(t.snapshotAt) {
+		t.snapshotAt = pauseEnd
 	}
 }
 

@@ -127,10 +127,10 @@ func (t *rowTable) takeRoutine() {
 // sendRows applies some of a table's changes, and appends them to the live window. Questions
 // go first, but leave room for the tick, which alone takes rows away.
 func (t *Watches) sendRows(table *rowTable) {
-	urgent := cut(&table.urgent, max(rowsPerTurn/2, rowsPerTurn-len(table.routine)))
+	urgent := takeFront(&table.urgent, max(rowsPerTurn/2, rowsPerTurn-len(table.routine)))
 	list := table.update(nil, t, urgent, true)
 	ofQuestions := len(list)
-	list = table.update(list, t, cut(&table.routine, rowsPerTurn-len(urgent)), !table.ticking)
+	list = table.update(list, t, takeFront(&table.routine, rowsPerTurn-len(urgent)), !table.ticking)
 	if len(list) == 0 || (!table.filled && !t.coversAll) { // nobody follows the fleet yet
 		return
 	}
@@ -152,7 +152,7 @@ func (t *Watches) appendRows(list []*stream.Entry) {
 }
 
 // cut removes up to n names from the front of a list.
-func cut(list *[]string, n int) []string {
+func takeFront(list *[]string, n int) []string {
 	n = min(n, len(*list))
 	front := (*list)[:n]
 	*list = (*list)[n:]

@@ -116,7 +116,7 @@ func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 	a := &s.admission
 	sub.Fleet.NoteHeld(hub.HeldForEvents)
 	sub.MayWait = false
-	s.Hurry(sub.Worker)
+	s.RequestCommit(sub.Worker)
 	h := &heldSubmission{Submission: sub, opened: sub.Fleet.BeginSessions(sub.Events)}
 	a.mu.Lock()
 	g.mu.Lock()
@@ -143,11 +143,11 @@ func (s *Store) catchUpLocked(g *admissionWindow) {
 	if len(g.unmatched) == 0 || !g.busyLocked() {
 		return
 	}
-	s.ringBehind(g.unmatched[len(g.unmatched)-1].before)
+	s.wakeLoopsBehind(g.unmatched[len(g.unmatched)-1].before)
 }
 
-// ringBehind wakes the loops that have not matched the log below a position.
-func (s *Store) ringBehind(wanted stream.Pos) {
+// wakeLoopsBehind wakes the loops that have not matched the log below a position.
+func (s *Store) wakeLoopsBehind(wanted stream.Pos) {
 	for _, w := range s.workers {
 		if at, _, follows := w.Set().Reached(); follows && at < wanted {
 			w.Loop().Ring()

@@ -61,15 +61,15 @@ func wantHeldForEvents(r *aeptest.Rig, want ...string) {
 func TestANoisyFleetKeepsFewEventsAheadOfAnotherFleet(t *testing.T) {
 	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
 		window := r.Store.Window(true)
-		flood, release := r.JoinAs("blue"), log.Hold()
-		flood.Say(append(burst("flood", 3*window), `{"type":"ping"}`)...)
+		noisy, release := r.JoinAs("blue"), log.Hold()
+		noisy.Say(append(burst("noisy", 3*window), `{"type":"ping"}`)...)
 		question := r.StartPost("red", aeptest.StartOf("a", "other"))
-		flood.WantSilence()
+		noisy.WantSilence()
 		release()
 		question.WantSoon(" 202 ")
-		aeptest.WantInOrder(t, flood.Answers(), "pong")
+		aeptest.WantInOrder(t, noisy.Answers(), "pong")
 		frames := reader.Frames()
-		wantWhole(t, frames, "flood", 3*window)
+		wantWhole(t, frames, "noisy", 3*window)
 		if ahead := placeOf(frames, "other"); ahead != window {
 			t.Errorf("%d events were ahead of the other fleet's", ahead)
 		}
@@ -124,10 +124,10 @@ func TestAFleetThatPublishesAloneGetsMoreRoom(t *testing.T) {
 			r.Surface.Tick()
 		}
 		count, release := 2*r.Store.Window(true), log.Hold()
-		r.JoinAs("red").Say(burst("flood", count)...)
+		r.JoinAs("red").Say(burst("noisy", count)...)
 		release()
 		r.Settle()
-		wantWhole(t, reader.Frames(), "flood", count)
+		wantWhole(t, reader.Frames(), "noisy", count)
 		wantHeldForEvents(r)
 	})
 }
@@ -184,8 +184,8 @@ func TestAFleetsQuietConnectionsPassItsBusyOnes(t *testing.T) {
 	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, reader *aeptest.Wire) {
 		window := r.Store.Window(true)
 		agent, release := r.SocketWith("t-blue", aeptest.HelloClaiming("a", "s")), log.Hold()
-		agent.Say(burst("flood0", 2*window)...)
-		r.JoinAs("blue").Say(burst("flood1", 300)...)
+		agent.Say(burst("noisy0", 2*window)...)
+		r.JoinAs("blue").Say(burst("noisy1", 300)...)
 		asker := r.JoinAs("blue")
 		for seq := range 100 { // a loop of questions uses up their reserve
 			asker.Say(aeptest.OfSession("asks", aeptest.Typed(seq, "attention.requested", "")))
@@ -197,8 +197,8 @@ func TestAFleetsQuietConnectionsPassItsBusyOnes(t *testing.T) {
 		release()
 		r.Settle()
 		frames := reader.Frames()
-		wantWhole(t, frames, "flood0", 2*window)
-		wantWhole(t, frames, "flood1", 300)
+		wantWhole(t, frames, "noisy0", 2*window)
+		wantWhole(t, frames, "noisy1", 300)
 		if ahead := placeOf(frames, "colleague"); ahead > window+2*max(window/16, reserveEvents) {
 			t.Errorf("%d events were ahead of the colleague's, with a window of %d", ahead, window)
 		}
@@ -209,7 +209,7 @@ func TestAFleetsQuietConnectionsPassItsBusyOnes(t *testing.T) {
 func TestOnlyTheJournalRefusesAHeldRequest(t *testing.T) {
 	withTwoPublishers(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory, _ *aeptest.Wire) {
 		defer log.Hold()()
-		r.JoinAs("blue").Say(burst("flood", 2*r.Store.Window(true))...)
+		r.JoinAs("blue").Say(burst("noisy", 2*r.Store.Window(true))...)
 		held := r.StartPost("blue", burst("a", 10)...)
 		for range 10 {
 			r.Surface.Tick()

@@ -26,7 +26,7 @@ func (s *Store) Behind(w *Worker) (b Behind) {
 	newest := s.timeOf(s.Head())
 	trends := make(map[*Reader]trend, len(w.trends))
 	notGaining := 0
-	weight := w.Set().SampleCursors(func(a fanout.Archive, reached *stream.Entry) {
+	readersPerSample := w.Set().SampleCursors(func(a fanout.Archive, reached *stream.Entry) {
 		r := a.(*Reader)
 		var lag time.Duration
 		// With a narrow filter, one page can take longer than gainPeriod.
@@ -42,8 +42,8 @@ func (s *Store) Behind(w *Worker) (b Behind) {
 		}
 	})
 	w.trends = trends
-	b.Readers = int64(math.Round(weight * float64(len(trends))))
-	b.NotGaining = int64(math.Round(weight * float64(notGaining)))
+	b.Readers = int64(math.Round(readersPerSample * float64(len(trends))))
+	b.NotGaining = int64(math.Round(readersPerSample * float64(notGaining)))
 	return b
 }
 

@@ -150,7 +150,7 @@ func (s *Store) Matched(below stream.Pos) bool {
 	if s.slowestReached() >= below {
 		return true
 	}
-	s.ringBehind(below)
+	s.wakeLoopsBehind(below)
 	return false
 }
 

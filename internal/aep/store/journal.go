@@ -75,15 +75,15 @@ func (js journalStore) Submit(sub Submission) Progress {
 		return Finished
 	}
 	if sub.Pipelined && !waits {
-		// Enqueue starts no commit. Hurry does, once the loop has read what else is at hand.
-		js.Hurry(sub.Worker)
+		// Enqueue starts no commit. RequestCommit does, once the loop has read what else is at hand.
+		js.RequestCommit(sub.Worker)
 	}
 	return Queued
 }
 
-// Hurry flushes the journal after the loop's current reads, so that a burst forms one
+// RequestCommit flushes the journal after the loop's current reads, so that a burst forms one
 // batch even if it takes several reads.
-func (js journalStore) Hurry(w *Worker) {
+func (js journalStore) RequestCommit(w *Worker) {
 	if w.flushDue {
 		return
 	}

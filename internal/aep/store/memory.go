@@ -42,7 +42,7 @@ func (m memoryStore) Submit(sub Submission) Progress {
 	if sub.Pipelined {
 		// Ring once per read. Otherwise another loop would start on the first event
 		// and need an extra write for each consumer.
-		sub.Worker.AfterInput(sub.Worker.ringAll)
+		sub.Worker.AfterInput(sub.Worker.wakeLoops)
 	} else {
 		m.s.Wake()
 	}
@@ -120,5 +120,5 @@ func (r *entryRun) prepare(f *hub.Fleet, events []*aep.Event) {
 	}
 }
 
-// Hurry does nothing, because nothing waits for a commit.
-func (memoryStore) Hurry(*Worker) {}
+// RequestCommit does nothing, because nothing waits for a commit.
+func (memoryStore) RequestCommit(*Worker) {}

@@ -27,7 +27,7 @@ func TestOnlyAFleetFarAboveTheOthersIsNoisy(t *testing.T) {
 			}
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("of %v, %v flood after %d s, want %v", events, got, seconds, want)
+			t.Errorf("of %v, %v are noisy after %d s, want %v", events, got, seconds, want)
 		}
 	}
 	f(0, []int{5000, 5000, 4000})

@@ -120,7 +120,7 @@ func (js journalStore) past(r *Reader) past {
 	return p
 }
 
-func (p *journalPast) next(r *Reader) (step fanout.Step, resting bool) {
+func (p *journalPast) next(r *Reader) (step fanout.Step, exhausted bool) {
 	switch page := p.page; {
 	case page == nil:
 		return fanout.Step{Wait: true}, false
@@ -326,10 +326,10 @@ func (p *logPage) Gap(why history.Gap, next history.Cursor) {
 
 func (js journalStore) CursorStatus(fleet string, at history.Cursor, done func(history.CursorStatus, error)) {
 	js.job(fleet, true, func(ctx context.Context, err error) {
-		var fate history.CursorStatus
+		var status history.CursorStatus
 		if err == nil {
-			fate, err = js.j.CursorStatus(ctx, at)
+			status, err = js.j.CursorStatus(ctx, at)
 		}
-		done(fate, err)
+		done(status, err)
 	})
 }

@@ -85,7 +85,7 @@ func (p *memoryPast) gap(r *Reader) {
 	}
 }
 
-func (p *memoryPast) next(r *Reader) (step fanout.Step, resting bool) {
+func (p *memoryPast) next(r *Reader) (step fanout.Step, exhausted bool) {
 	if p.frame != nil {
 		step.Frame, p.frame = p.frame, nil
 		return step, false

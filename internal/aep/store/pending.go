@@ -8,13 +8,13 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// maxSparePendings is about the events of two full commits. They take 450 KB.
-const maxSparePendings = 1024
+// maxSparePending is about the events of two full commits. They take 450 KB.
+const maxSparePending = 1024
 
 // pending is a submission on its way through the journal. Those of single events are used
 // again, so that a socket's event needs no memory of its own here. The journal's goroutine
 // has it from the submission until finish, and the loop before and after.
-type pending struct {
+type pendingSubmission struct {
 	// Set once.
 	worker *Worker
 	done   func(error) // finish, bound once
@@ -30,13 +30,13 @@ type pending struct {
 }
 
 // newPending makes the records of a submission. Loop only.
-func (w *Worker) newPending(js journalStore, sub *Submission) *pending {
-	var p *pending
-	if last := len(w.pendings) - 1; last >= 0 && len(sub.Events) == 1 {
-		p = w.pendings[last]
-		w.pendings = w.pendings[:last]
+func (w *Worker) newPending(js journalStore, sub *Submission) *pendingSubmission {
+	var p *pendingSubmission
+	if last := len(w.sparePending) - 1; last >= 0 && len(sub.Events) == 1 {
+		p = w.sparePending[last]
+		w.sparePending = w.sparePending[:last]
 	} else {
-		p = &pending{worker: w}
+		p = &pendingSubmission{worker: w}
 		p.done = p.finish
 		p.result = p.report
 	}
@@ -66,7 +66,7 @@ func (w *Worker) newPending(js journalStore, sub *Submission) *pending {
 }
 
 // finish takes the journal's answer to the loop.
-func (p *pending) finish(err error) {
+func (p *pendingSubmission) finish(err error) {
 	p.js.s.settle(p.sub.charge)
 	if endCursor := p.sub.EndCursor; err == nil && endCursor != nil && endCursor.Kind == 0 { // the batch was trimmed before it was read
 		*endCursor = p.js.Head()
@@ -82,7 +82,7 @@ func (p *pending) finish(err error) {
 }
 
 // report tells the submitter. Loop only.
-func (p *pending) report() {
+func (p *pendingSubmission) report() {
 	p.sub.Fleet.EndOpening(p.opened)
 	if p.err == nil {
 		p.js.s.ingested.Add(int64(len(p.records)))
@@ -91,10 +91,10 @@ func (p *pending) report() {
 
 	// After an error, the journal may still hold the records.
 	w := p.worker
-	if p.err == nil && p.sub.Pipelined && len(p.records) == 1 && len(w.pendings) < maxSparePendings {
+	if p.err == nil && p.sub.Pipelined && len(p.records) == 1 && len(w.sparePending) < maxSparePending {
 		clear(p.records)
 		clear(p.events)
-		*p = pending{worker: w, done: p.done, result: p.result, records: p.records[:0], events: p.events[:0]}
-		w.pendings = append(w.pendings, p)
+		*p = pendingSubmission{worker: w, done: p.done, result: p.result, records: p.records[:0], events: p.events[:0]}
+		w.sparePending = append(w.sparePending, p)
 	}
 }

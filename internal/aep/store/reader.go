@@ -47,7 +47,7 @@ type Reader struct {
 type past interface {
 	// next takes a step. If resting is set instead, the reader's place is final for
 	// now, and the reader may go on in the window.
-	next(*Reader) (step fanout.Step, resting bool)
+	next(*Reader) (step fanout.Step, exhausted bool)
 	// more is called after a rest if the window does not reach back far enough.
 	more(*Reader)
 }
@@ -82,7 +82,7 @@ func (r *Reader) Next() fanout.Step {
 		return fanout.Step{Frame: frame}
 	}
 	if r.past != nil {
-		if step, resting := r.past.next(r); !resting {
+		if step, exhausted := r.past.next(r); !exhausted {
 			return step
 		}
 	}
@@ -107,10 +107,10 @@ func (r *Reader) endsAt(at history.Cursor) bool {
 }
 
 // Reopen implements fanout.Archive.
-func (r *Reader) Reopen(e *stream.Entry, owed bool) {
+func (r *Reader) Reopen(e *stream.Entry, undelivered bool) {
 	r.checked = true
 	r.at = r.placeAt(e)
-	if owed && (entry.IsStored(e) || r.at.Kind == history.InMemory) {
+	if undelivered && (entry.IsStored(e) || r.at.Kind == history.InMemory) {
 		r.at = r.at.Back()
 	}
 }

@@ -16,9 +16,9 @@ const busyStreak = 3
 // followsWithin is how soon after an acknowledgement an event counts as waiting for it.
 const followsWithin = 2 * history.SharedWait
 
-// Pace says whether a socket awaits an acknowledgement before it sends more. Shared commits
+// AckPattern says whether a socket awaits an acknowledgement before it sends more. Shared commits
 // would hold such a publisher to 40 round trips a second. Owned by the socket's loop.
-type Pace struct {
+type AckPattern struct {
 	acknowledgedAt uint32 // in milliseconds since the loop began; it may wrap around
 	acknowledged   bool   // and no event has come since
 	streak         uint8
@@ -33,7 +33,7 @@ func (s *Store) SharesCommits() bool { return s.sharesCommits }
 
 // MayWait reports whether an event may wait for a shared commit (R1911). Call it once for each
 // event of a socket. Loop only.
-func (s *Store) MayWait(w *Worker, p *Pace, ev *aep.Event) bool {
+func (s *Store) MayWait(w *Worker, p *AckPattern, ev *aep.Event) bool {
 	if !s.sharesCommits {
 		return false
 	}
@@ -50,7 +50,7 @@ func (s *Store) MayWait(w *Worker, p *Pace, ev *aep.Event) bool {
 // NoteAcknowledged records that a socket has got an answer which acknowledges its events. One
 // that did not wait counts too: a busy socket's events are often stored before its ping comes.
 // Loop only.
-func (s *Store) NoteAcknowledged(w *Worker, p *Pace) {
+func (s *Store) NoteAcknowledged(w *Worker, p *AckPattern) {
 	if s.sharesCommits {
 		p.acknowledged = true
 		p.acknowledgedAt = w.millis()
@@ -75,7 +75,7 @@ func (s *Store) NoteLowLatency(p *serve.Peer, lowLatency bool) {
 	case lowLatency && !was:
 		w.lowLatency[p] = struct{}{}
 		s.lowLatencyReaders.Add(1)
-		s.Hurry(w)
+		s.RequestCommit(w)
 	case was && !lowLatency:
 		delete(w.lowLatency, p)
 		s.lowLatencyReaders.Add(-1)

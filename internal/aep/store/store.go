@@ -19,8 +19,8 @@ import (
 type backend interface {
 	// Submit stores the events in order, and tells their submitter once. Loop only.
 	Submit(Submission) Progress
-	// Hurry ends the wait for a shared commit, after the loop's current reads. Loop only.
-	Hurry(*Worker)
+	// RequestCommit ends the wait for a shared commit, after the loop's current reads. Loop only.
+	RequestCommit(*Worker)
 	// Accepts reports whether Submit would accept events of f now.
 	Accepts(f *hub.Fleet) bool
 	// Delete removes a session, and calls done on any goroutine with the JSON members that

@@ -15,16 +15,16 @@ import (
 // Worker is what the store has for each loop. Owned by that loop.
 type Worker struct {
 	*serve.Worker
-	ringAll  func()       // the store's
-	room     []func()     // callbacks waiting for room in the log
-	waits    atomic.Bool  // room is not empty; read by other loops
-	retry    loop.Timer   // polls for room
-	spare    []*aep.Event // empty; see SubmitOne
-	pendings []*pending   // spare ones
-	run      entryRun     // empty; see ingestSome
-	turn     senderTurn   // see submitReleased
-	results  results      // has its own lock
-	flushDue bool         // a flush of the journal is posted
+	wakeLoops    func()               // the store's
+	room         []func()             // callbacks waiting for room in the log
+	waits        atomic.Bool          // room is not empty; read by other loops
+	retry        loop.Timer           // polls for room
+	spare        []*aep.Event         // empty; see SubmitOne
+	sparePending []*pendingSubmission // spare ones
+	run          entryRun             // empty; see ingestSome
+	turn         senderTurn           // see submitReleased
+	results      results              // has its own lock
+	flushDue     bool                 // a flush of the journal is posted
 
 	lowLatency map[*serve.Peer]struct{} // see NoteLowLatency
 	trends     map[*Reader]trend        // see Behind
@@ -35,7 +35,7 @@ type Worker struct {
 func (s *Store) Attach(workers []*serve.Worker) []*Worker {
 	var sets []*fanout.Set
 	for _, w := range workers {
-		own := &Worker{Worker: w, ringAll: s.Wake, lowLatency: map[*serve.Peer]struct{}{}}
+		own := &Worker{Worker: w, wakeLoops: s.Wake, lowLatency: map[*serve.Peer]struct{}{}}
 		own.retry.Fire = func() { s.resumeWaiting(own) }
 		w.Set().OnProgress = s.onProgress
 		w.Set().IsFlood = s.admission.detector.isNoisy
@@ -121,7 +121,7 @@ func (w *Worker) Drain(time.Time) (more bool) {
 		w.Loop().Contain(f)
 	}
 	r.taken, r.next = r.taken[:0], 0
-	if cap(r.taken) > maxSparePendings {
+	if cap(r.taken) > maxSparePending {
 		r.taken = nil
 	}
 	return false

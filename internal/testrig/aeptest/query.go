@@ -63,7 +63,7 @@ func NewQueryRig(t *testing.T) QueryRig {
 	return r
 }
 
-// Queue returns the lane of the readers of all fleets.
+// Queue returns the query queue of the readers of all fleets.
 func (r QueryRig) Queue() *listing.Queue {
 	ln, _ := r.Queries.QueueOf(&auth.Grant{AllFleets: true})
 	return ln
