@@ -1,9 +1,8 @@
 // Package aep plugs the AEP relay, the main surface, into the relay: its settings,
 // the opening of its history in SQLite or in a cluster, and what it reports.
 //
-// The protocol is in aepserver, the durable log in history, and the web page in
-// board. The clients are follow, publish, forward, sessions, timeline, validate,
-// signin and demo, and their commands are in aepcmd.
+// The protocol is in aepserver, the durable log in history, and the web page in board. The
+// clients are under aepclient, and their commands are in aepcmd.
 //
 // This surface is privileged in two ways. The relay's workers fan out its log
 // and buffers, so the relay owns those and their settings. And it answers the

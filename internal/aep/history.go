@@ -26,7 +26,7 @@ type historyParts struct {
 	cluster *cluster.Log      // the log of a cluster, otherwise nil
 }
 
-// restore opens the durable log and reads it back into the buffers (R804).
+// restore opens the durable log and recovers the session buffers from it (R804).
 func (r *running) restore(ctx context.Context) error {
 	r.host.StoreOpened()
 	h, err := r.openLog(ctx)

@@ -16,15 +16,17 @@ const (
 	maxWaitingBodyBytes = 1 << 20
 )
 
-// mayBeAhead reports whether a consumer resumes from an event that this node may
-// not have applied yet. Replaying at once would report a gap that is none (R803).
+// mayBeAhead reports whether a consumer resumes from an event that this node may not have
+// applied yet, because the consumer got it from another node. Replaying at once would wrongly
+// report a gap (R803).
 func (s *Surface) mayBeAhead(g *auth.Grant, plan fanout.Plan) bool {
 	if !s.store.Durable() {
 		return false
 	}
 	unknown := func(at fanout.From) bool {
 		held := func(f *hub.Fleet) bool { return f.Buffers.Locate(at.Session, at.After) != 0 }
-		// Whether it waits must not tell a grant about events outside its filter.
+		// A grant with a filter always waits. Otherwise the timing would reveal whether an
+		// event outside its filter exists.
 		return at.After.Seq >= 0 && (g.Filter != nil || !slices.ContainsFunc(s.hub.FleetsOf(g), held))
 	}
 	return (plan.Resume != nil && unknown(plan.Resume.Last)) || slices.ContainsFunc(plan.From, unknown)
@@ -49,7 +51,8 @@ func (s *Surface) openAfterCatchUp(x *serve.Exchange, grant *auth.Grant, req str
 
 // Serve implements serve.Handler.
 func (p *waitingStream) Serve(x *serve.Exchange) {
-	// Catching up may have brought the events of the fleet's former owner.
+	// Catching up may have brought events of an erased fleet that had the same name. The fleet
+	// is then withheld, so check again.
 	p.err = cmp.Or(p.err, p.s.cfg.Auth.Withheld(p.grant.Fleet))
 	switch ended := p.s.cfg.Auth.Ended(p.grant, x.Now()); {
 	case ended != nil:
@@ -63,8 +66,8 @@ func (p *waitingStream) Serve(x *serve.Exchange) {
 	}
 }
 
-// waitsToCatchUp postpones a subscribe frame that may be ahead of this node, and
-// reports whether it did.
+// waitsToCatchUp postpones a subscribe frame that resumes from an event which this node may
+// not have yet, until the node has caught up with the history. It reports whether it did.
 func (k *socket) waitsToCatchUp(msg []byte, plan fanout.Plan) bool {
 	if k.caughtUp || !k.s.mayBeAhead(k.grant, plan) {
 		k.caughtUp = false

@@ -20,10 +20,10 @@ const claimBytes = 240
 
 // claimed is the sessions that a socket claims.
 //
-// After a half-open drop, an agent's dead connection and its new one both claim
-// its sessions. The relay cannot tell them apart by their identity, so it
-// probes: it sends a ping, and takes the claims of a socket that stays silent
-// out of the shared map until that socket is heard again.
+// When a connection breaks without the relay noticing, the agent's dead connection and its new
+// one both claim its sessions. The relay cannot tell from their identities which is alive, so
+// it sends a ping. If a socket does not answer, its claims are suspended: they are taken out
+// of the fleet's shared map until the socket sends something again.
 type claimed struct {
 	hub.Claimant // what other loops see
 
@@ -37,9 +37,10 @@ type claimed struct {
 	hasHeld   bool // some of its claims may be among the fleet's Holds
 }
 
-// claim adds or refreshes a claim (R145). Consumers and closed sockets have none. Beyond
-// maxClaims or the fleet's share, the least recently active claim is dropped (R146, R1835).
-// holder is the session's, or "".
+// claim adds a claim on a session, or marks an existing one as recently active (R145).
+// Consumers and closed sockets claim nothing. If the socket would exceed maxClaims or its
+// fleet's share of memory, its least recently active claim is dropped (R146, R1835). holder is
+// the session's holder if it is exclusive, or else "".
 func (k *socket) claim(session, holder string) {
 	if k.Greeting.Load().Role == aep.RoleConsumer || k.peer.Gone() {
 		return
@@ -68,7 +69,8 @@ func (k *socket) claim(session, holder string) {
 	}
 	k.fleet.Claimed.Resize(c.bytes, bytes)
 	c.bytes = bytes
-	// The name lies in the event's text; a claim must not keep that alive.
+	// session is a substring of the event's text. Copy it, so that the claim does not keep the
+	// whole event in memory.
 	name := strings.Clone(session)
 	c.sessions[name] = c.recent.PushFront(name)
 	k.s.router.EnterClaim(k.fleet, name, k.claimant())
@@ -96,7 +98,8 @@ func (k *socket) dropClaim(el *list.Element) (freedBytes int64) {
 	return claimSize(session)
 }
 
-// hold marks a claim as the holder's, which outlasts the session's summary (R2523).
+// hold records that this socket is the holder of an exclusive session. The record protects the
+// session even after its summary is gone (R2523).
 func (k *socket) hold(session string) {
 	k.claimed.hasHeld = true
 	if !k.fleet.Holds.Has(session, k.claimant()) {
@@ -133,7 +136,8 @@ func (k *socket) claimant() *hub.Claimant {
 	return &k.claimed.Claimant
 }
 
-// Probe is part of a claimant. At most one waits for each socket. Any goroutine.
+// Probe implements hub.Claimant.Conn. Claimant.Probing ensures that at most one probe is
+// queued for each socket. Any goroutine.
 func (k *socket) Probe() { k.w.Loop().PostOrLater(k.probe) }
 
 func (k *socket) probe() {
@@ -193,8 +197,9 @@ func (k *socket) releaseHolds() {
 	}
 }
 
-// passClaims gives the claims to the socket's new token, if owners tell it from the old
-// one. Otherwise they would go on counting as those of a holder or an adapter (R2526).
+// passClaims moves the socket's claims to its new grant after a token refresh, if the fleet
+// has owners and the new grant has another name or holder identity. Otherwise the claims would
+// keep the old grant's rights as a session's holder or as a person's adapter (R2526).
 func (k *socket) passClaims() {
 	c := k.claimed
 	if c == nil || !k.fleet.HasOwners() {

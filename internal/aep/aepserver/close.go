@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// reasonReset ends streams and sockets before the history is read back.
+	// reasonReset is the reason given to streams and sockets that are closed because the relay
+	// must read its history again.
 	reasonReset = "history-reset"
 )
 
@@ -23,17 +24,18 @@ func (k *socket) AppendGap(dst []byte, sub *fanout.Sub, session string, at strea
 	return wsframe.AppendText(dst, aep.AppendReplayExhausted(nil, idRawOf(sub), session, at.Epoch, at.Seq))
 }
 
-// AppendShed implements fanout.Owner. It tells a slow client how many events it has lost
-// (R424a).
+// AppendShed implements fanout.Owner. It tells a slow consumer how many events were dropped
+// for it (R424a).
 func (k *socket) AppendShed(dst []byte, n int64) []byte {
 	return wsframe.AppendText(dst, aep.AppendShed(nil, n))
 }
 
-// Replayed implements fanout.Owner. No socket is finite.
+// Replayed implements fanout.Owner. It does nothing, because a socket's subscription never
+// ends with its replay.
 func (k *socket) Replayed() {}
 
-// Cut implements fanout.Owner. A client that has fallen too far behind gets 1013, "try
-// again later", so that it reconnects and resumes (R428).
+// Cut implements fanout.Owner: it disconnects the client. A slow consumer that has fallen too
+// far behind gets 1013, "try again later", so that it reconnects and resumes (R428).
 func (k *socket) Cut(c fanout.Cut) {
 	if c == fanout.CutPanic {
 		k.disconnect(reasonPanic, 1011, reasonPanic, serve.BackpressureTimeout)
@@ -72,7 +74,7 @@ func (k *socket) closeWith(code int, reason string, timeout time.Duration, last 
 	k.peer.CloseSocket(code, reason, timeout)
 }
 
-// sendLast is closeWith up to the Close frame.
+// sendLast does what closeWith does, except for sending the Close frame.
 func (k *socket) sendLast(reason string, frames ...[]byte) {
 	k.peer.NoteEnd(reason)
 	k.peer.DropUnsent()
@@ -116,9 +118,9 @@ func (k *socket) OnTimer() {
 	}
 }
 
-// OnShutdown implements serve.StreamHandler. The socket first gets what is in the log,
-// because those events were acknowledged. The timer keeps a slow reader from holding up the
-// shutdown (R462).
+// OnShutdown implements serve.StreamHandler. The socket first gets the events that are already
+// in the log, because those were acknowledged to their publishers. The timer keeps a slow
+// consumer from holding up the shutdown (R462).
 func (k *socket) OnShutdown() {
 	if k.Greeting.Load() == nil {
 		k.peer.CloseSocket(1001, "shutting down", serve.CloseTimeout)
@@ -135,8 +137,9 @@ func (k *socket) Finished() { k.peer.NotifyDrained() }
 // OnDrained implements serve.StreamHandler.
 func (k *socket) OnDrained() { k.shutDown() }
 
-// shutDown begins the closing handshake. A publisher sends until it sees the Close frame,
-// and many never resend, so a history takes their events until they answer it (R2401).
+// shutDown begins the WebSocket closing handshake. A publisher keeps sending until it sees the
+// Close frame, and many publishers never resend. So a relay with a history keeps storing the
+// socket's events until the client answers that frame (R2401).
 func (k *socket) shutDown() {
 	const reason = "shutting down"
 	k.sendLast(reason, k.stopDelivery(aep.ReasonShuttingDown, ""))
@@ -153,9 +156,9 @@ func (k *socket) storesEvents() bool {
 	return k.peer.Receives() && (!k.ending || k.s.store.Durable())
 }
 
-// OnClose implements serve.StreamHandler. It releases subscriptions and claims
-// immediately (R334). The socket count falls last, so a lower count implies
-// finished cleanup.
+// OnClose implements serve.StreamHandler. It releases subscriptions and claims immediately
+// (R334). The fleet's count of sockets is decremented last, so whoever sees the lower count
+// knows that the cleanup is complete.
 func (k *socket) OnClose() {
 	k.dropThrottled() // in a shutdown, the process may exit before the timer of throttle fires
 	k.fleet.Sockets.Remove(&k.Socket)

@@ -6,14 +6,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
-// ShareCommits lets routine events wait for a shared commit, if subscriptions get a delay
-// by default that has room for it (R1910). Call it before serving.
+// ShareCommits lets routine events wait briefly to share a commit (group commit), provided
+// that the default delivery delay of subscriptions is long enough to hide that wait (R1910).
+// Call it before serving.
 func (s *Surface) ShareCommits() { s.store.ShareCommits(max(s.cfg.Delay, s.cfg.MinDelay)) }
 
 // OnHeldInput implements serve.HoldHandler.
 func (k *socket) OnHeldInput() { k.requestCommit() }
 
-// requestCommit ends the wait of the socket's events, if it has any.
+// requestCommit starts a commit without waiting for more events to share it, if the socket has
+// unstored events.
 func (k *socket) requestCommit() {
 	if k.unstoredBytes > 0 && k.s.store.SharesCommits() {
 		k.s.store.RequestCommit(k.w.Worker)

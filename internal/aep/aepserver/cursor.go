@@ -14,8 +14,9 @@ import (
 // cursorHeader has a request's cursor in its 202 (R838).
 const cursorHeader = "Sluice-Cursor"
 
-// startOf reads the parameters cursor and since, of which one is not empty
-// (R831). It returns the zero Cursor if the text is unreadable.
+// startOf returns the cursor at which a subscription starts, from the parameters cursor and
+// since. At least one of them is not empty (R831). It returns the zero Cursor if the value
+// cannot be parsed.
 func (s *Surface) startOf(cursor, since string, now time.Time) history.Cursor {
 	switch cursor {
 	case "":
@@ -31,15 +32,16 @@ func (s *Surface) startOf(cursor, since string, now time.Time) history.Cursor {
 	return history.ParseCursor(cursor)
 }
 
-// parseSince reads an RFC 3339 time, or how long ago with a unit. A space stands
-// for the plus of an offset, since that is how a query decodes it (R1554).
+// parseSince reads an RFC 3339 time, or an age with a unit, such as 90m. It accepts a space in
+// place of the plus sign of a time zone offset, because decoding a URL's query turns a plus
+// into a space (R1554).
 func parseSince(text string, now time.Time) (t time.Time, ok bool) {
 	return units.ParseTime(strings.Replace(text, " ", "+", 1), now, units.Ages{})
 }
 
-// getCursorStatus implements GET /cursor, which says whether the history still has the place that a
-// cursor names. A publisher asks so that it can resend what was lost, so the right to
-// publish is enough (R839).
+// getCursorStatus implements GET /cursor, which says whether the history still has the
+// position that a cursor names. Publishers ask in order to resend events that were lost, so
+// the right to publish is enough (R839).
 func (s *Surface) getCursorStatus(x *serve.Exchange, g *auth.Grant) {
 	if !s.guarded(x) || (!g.Can(auth.Observe) && !permitted(x, g, auth.Publish)) {
 		return

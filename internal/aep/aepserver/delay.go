@@ -9,9 +9,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// delayOf returns how long a subscription's routine events may wait (R1022). asked
-// is the subscriber's value, "" for none. A bad value is never refused, because
-// clients may send members and parameters that the relay does not know (R1024).
+// delayOf returns how long the relay may delay a subscription's routine events in order to
+// batch them (R1022). asked is the value that the subscriber gave, or "". An invalid value
+// gets a warning and is never refused, because AEP lets clients send members and parameters
+// that the relay does not know (R1024).
 func (s *Surface) delayOf(g *auth.Grant, asked string) aep.Delay {
 	d := aep.Delay{InForce: s.cfg.Delay}
 	if g.HasDelay {

@@ -43,8 +43,9 @@ func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
 	}
 }
 
-// findAndDelete first looks for cataloged summaries, which the response counts too. A
-// deletion does not fail for want of that answer.
+// findAndDelete deletes a session on a relay with a history. The response says which fleets
+// had the session, so it first looks for summaries that are only in the catalog on disk. If
+// that lookup fails, the deletion still goes ahead.
 func (s *Surface) findAndDelete(x *serve.Exchange, g *auth.Grant, d *deletion) {
 	x.Keep()
 	w := s.worker(x.Worker())
@@ -124,8 +125,9 @@ func (s *Surface) deletionRefusal(h *http1.Head, g *auth.Grant, fleet, session s
 	return ""
 }
 
-// whereHeld returns the JSON members that say whether f knows a session, and
-// which of g's other fleets do. cataloged has the fleets whose catalog holds it.
+// whereHeld returns the JSON members that say whether f has the session, and which of the
+// other fleets that g sees have one of that name. cataloged lists the fleets that have its
+// summary on disk.
 func (s *Surface) whereHeld(g *auth.Grant, f *hub.Fleet, name string, cataloged []*hub.Fleet) string {
 	knows := func(f *hub.Fleet) bool { return f.Knows(name) || slices.Contains(cataloged, f) }
 	var others []string

@@ -15,10 +15,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-// dispatch is a command on its way through the node that received it: find the
-// claimant, store the audit copy, forward, log. It is owned by the sender's loop.
-// Once it has to wait for other nodes or the store, the sender's input waits for
-// its outcome, which keeps commands in order.
+// dispatch is the state of one command on the node that received it. The steps are: find the
+// socket that claims the session, store an audit copy, forward the command, and log it. It is
+// owned by the sender's loop. If a step has to wait for other nodes or for the store, the
+// sender's further input waits until the command is finished, which keeps commands in order.
 type dispatch struct {
 	control.Command
 	k      *socket
@@ -61,9 +61,9 @@ func (d *dispatch) findInCluster() (then func()) {
 	return func() { d.audit(found) }
 }
 
-// audit submits the audit copy (R398) of a command that has a target, even one that
-// does not support it. The copy comes first, so that subscribers see a command
-// before its answer.
+// audit stores the audit copy (R398) of a command that has a target, even if the target does
+// not support the command. The copy is stored before the command is forwarded, so that
+// subscribers see a command before its answer.
 func (d *dispatch) audit(found control.Claimants) {
 	s := d.k.s
 	if found.Count > 1 {
@@ -110,8 +110,9 @@ func (d *dispatch) OnStored(_ *aep.Event, err error) {
 	}
 }
 
-// recheck refuses a command whose token has ended, or whose target on this node has
-// changed. Another node checks its own claims.
+// recheck runs after the command has waited. It refuses the command if the sender's token has
+// expired or been revoked, or if the session no longer has a valid claimant on this node. If
+// the target is on another node, that node checks its own claims.
 func (d *dispatch) recheck() {
 	s := d.k.s
 	if err := s.cfg.Auth.Ended(d.grant, d.k.w.Loop().Now()); err != nil {
@@ -154,8 +155,8 @@ func (d *dispatch) finish(why control.Refusal) {
 	}
 }
 
-// reject ends a command that has no audit copy. Only such commands can be left out
-// of the trail.
+// reject ends a command that was refused before it got an audit copy. These are the only
+// commands whose log lines are rate-limited, and so can be missing from the audit trail.
 func (d *dispatch) reject(why control.Refusal) {
 	d.grant.Count(auth.Refused, 1)
 	if skipped, ok := d.k.s.refusalLines.ofGrant(d.grant).Allow(d.k.w.Loop().Now()); ok {
@@ -171,7 +172,7 @@ func (d *dispatch) conclude(why control.Refusal) {
 	d.finish(why)
 }
 
-// log writes the command's line of the trail (R652).
+// log writes the command's line of the audit trail (R652).
 func (d *dispatch) log(fleet string, why control.Refusal, skipped int64) {
 	d.k.s.cfg.Log.Info("command", "grant", d.grant.Name, "fleet", fleet,
 		"type", termsafe.ForLog(d.Type), "id", termsafe.ForLog(d.ev.ID()), "session", termsafe.ForLog(d.Session),

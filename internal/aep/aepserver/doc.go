@@ -1,42 +1,85 @@
-// Package aepserver implements the aep surface's routes, and owns the state of each
-// request, stream and socket. The parts without I/O (envelope, filters, down-leveling,
-// frames) are in codec/aep.
+// Package aepserver serves the Agent Event Protocol (AEP) over HTTP, server-sent events (SSE)
+// and WebSocket. It has the routes, and owns the state of each request, stream and socket.
 //
-// [New] builds the rest of a node from the packages that ARCHITECTURE.md lists: hub, store,
-// control, listing and otlpintake.
+// # The problem
 //
-// # The way in
+// Agents publish events, people and programs subscribe to them, and commands travel back to
+// the agents. A few event loops serve all these connections, so no handler may block. Yet an
+// event may have to wait: for a rate limit, for the disk, or for another node. AEP also has no
+// acknowledgement for a single event. A client takes the reply to any later frame as one, so a
+// reply that comes too early confirms an event that can still be lost.
 //
-// Every event takes the same four steps, whether it comes in a request (post.go)
-// or on a socket (publish.go):
+// # How it works
 //
-//   - scan: it is valid.
-//   - hub.Admit: the grant allows it, and the rates of its address and grant do. A
-//     request is refused for any of these. On a socket, a rate holds an event
-//     instead (R649, R2400).
-//   - store.Submit: the store takes it, and tells the submitter when it is stored. Only
-//     then does a 202 or a pong acknowledge it.
-//   - hub.Insert: it enters its summary, the log and its session's buffer.
+// [New] builds a node from the packages hub (each fleet's state, and access checks), store
+// (flow control and storage), control (routing of commands), listing (lists of sessions) and
+// otlpintake (OpenTelemetry). A fleet is a tenant, and a grant is what a token may do. The
+// parts of AEP without I/O (parsing, filters, capture levels, frames) are in codec/aep.
 //
-// A command is admitted like an event. Then its claimant is found, its audit copy
-// is submitted, and it is forwarded and logged, in that order (dispatch.go).
+//	POST /events (post.go) --+
+//	                         +--> scan --> hub.Admit --> store.Submit --> hub.Insert
+//	WebSocket (publish.go) --+                                |               |
+//	       ^                                                  |               v
+//	       +------------- 202 or pong <----- OnStored <-------+       the engine's log
+//	                                                                          |
+//	GET /stream (sse.go), WebSocket (subscribe.go) <----- engine/fanout <-----+
 //
-// A socket waits in one way, whatever for: wait holds its input for a reason, and
-// wake resumes it (wait.go). Consumers that may be ahead of this node wait for its
-// history (catchup.go).
+// Every published event takes the same steps, which begin on its connection's loop:
 //
-// With a history, a socket that a shutdown has closed still takes events, also after its
-// OnClose (close.go). The way in therefore asks Peer.Receives, not Peer.Gone.
+//	parse and validate the event, or refuse it
+//	hub.Admit: check the grant's rights, then the rate limits
+//		if the grant forbids the event, refuse it
+//		if a rate is exceeded, refuse a request (429), but make a socket wait (R649, R2400)
+//	store.Submit: wait for the fleet's admission window
+//		with a history, commit the event to the disk or to NATS
+//		hub.Insert: add it to its session's summary and buffer, and append it to the log
+//		wake the loops, which deliver it to their subscribers
+//	OnStored: acknowledge it, with a 202 or with the pong for a later ping
 //
-// # Delays and grants
+// Package store describes Submit. For a subscriber, this package only narrows the client's
+// filter to its grant and registers it with engine/fanout, which does the delivery. When the
+// engine gives up on a slow consumer, it calls back, and this package closes the connection
+// (close.go, sse.go).
 //
-// The engine holds routine events back for a subscription's delay, which delay.go
-// chooses. Peer.Reply sends what waits first, and Peer.Urgent does not: heartbeats
-// use the latter.
+// # A socket that must wait
 //
-// Every request has a grant (token.go); revoke.go ends and renews it on open connections.
+// Whatever a socket waits for, it does so in one way: wait pauses its input and records the
+// reason, and wake resumes it (wait.go). Messages therefore stay in order, and TCP slows the
+// sender down. Pings are the exception: their pongs are deferred until the earlier events are
+// stored, while later events go on (pong.go).
 //
-// Thread rule: socket, eventStream and body belong to their loop.
+// # Commands
+//
+// A command is admitted like an event. Then the relay finds the socket that claims its
+// session, stores an audit copy, forwards the command and logs it, in that order
+// (dispatch.go). claimant.go keeps track of which sessions a socket claims.
+//
+// # A consumer that comes from another node
+//
+// It may resume from an event that this node has not applied yet. It then waits until the node
+// has caught up with the history (catchup.go).
+//
+// # Delivery delays
+//
+// The engine may delay routine events to batch its writes, by as much as the subscription
+// allows. delay.go chooses that delay. Peer.Reply first sends the delayed events, and
+// Peer.Urgent does not, so heartbeats use Peer.Urgent.
+//
+// # Tokens that end
+//
+// Every request has a grant (token.go). revoke.go closes open connections whose token has
+// expired or been revoked, and lets a socket replace its token.
+//
+// # Shutdown
+//
+// With a history, a socket that a shutdown has closed still accepts events, even after its
+// OnClose (close.go), because many publishers never resend. The publishing path therefore
+// checks Peer.Receives, not Peer.Gone.
+//
+// # Invariants
+//
+//   - No 202 or reply acknowledges an event before the store has reported it as stored (R803).
+//   - A socket, an eventStream and a body are used only on their loop.
 //
 // The contract is AEP 0.1; rules are cited as R<n>.
 package aepserver

@@ -76,7 +76,8 @@ func (s *Surface) erase(name string, isForced bool) (body []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// A marker bars the way back to older releases, so a mistyped name must not write one.
+	// Older releases cannot read a history that has an erasure marker, so a mistyped name must
+	// not write one.
 	isRepeat := !s.hub.ErasedAt(name).IsZero()
 	if s.store.Durable() && !found && !isRepeat && !isForced {
 		return nil, errUnknownFleet
@@ -85,12 +86,15 @@ func (s *Surface) erase(name string, isForced bool) (body []byte, err error) {
 	if err == nil && s.cfg.FinishErasures != nil {
 		err = s.cfg.FinishErasures()
 	}
-	// Every node records this very time, so an access file that has it withholds nothing (R3920).
+	// Every node records exactly this time. If the operator copies it into the access file,
+	// the nodes therefore see that they have applied the erasure, and do not withhold the
+	// fleet (R3920).
 	erased := s.hub.ErasedAt(name).UTC().Format(time.RFC3339Nano)
 	return fmt.Appendf(nil, `{"fleet":%q,"found":%t,"erased":%q,%s}`, name, found, erased, members), err
 }
 
-// holdsFleet blocks until this node has the events that any node has acknowledged.
+// holdsFleet reports whether this node knows the named fleet. It first blocks until this node
+// has applied every event that any node has acknowledged.
 func (s *Surface) holdsFleet(name string) (bool, error) {
 	caughtUp := make(chan error, 1)
 	s.store.CatchUp(func(err error) { caughtUp <- err })

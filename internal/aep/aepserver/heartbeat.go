@@ -68,7 +68,8 @@ func (st *eventStream) ping() {
 	} else {
 		st.peer.Urgent(plainPing)
 	}
-	// The cursor takes a second write, so it keeps the default interval.
+	// Sending the cursor takes a second write, so it is sent only at the default interval,
+	// even if the client has asked for more frequent heartbeats.
 	st.pingCount++
 	if st.live && st.pingCount >= uint8(pingInterval/interval) {
 		st.pingCount = 0

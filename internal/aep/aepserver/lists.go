@@ -92,9 +92,10 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	}
 }
 
-// confirmReader answers GET /sessions?check=1 on the loop, with a list that leaves out every
-// session (R3201). It shares the list's route and form, so a proxy that lowers the ceiling
-// there lowers it here too, and an older relay gives a usable answer.
+// confirmReader answers GET /sessions?check=1, with which a client checks its token and
+// capture ceiling. It answers on the loop, with an empty list (R3201). The check uses the
+// list's route and format on purpose: a proxy that lowers the ceiling for the list lowers it
+// here too, and an older relay that ignores the parameter still gives a usable answer.
 func (s *Surface) confirmReader(x *serve.Exchange, ceiling aep.Ceiling) {
 	body := fmt.Appendf(nil, `{"boot":%q,"sessions":[],"more":true}`, s.Boot())
 	respond(x, 200, queryFields, aep.WithCeiling(body, ceiling))
@@ -118,8 +119,8 @@ func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
 // invalidQuery is a mistake in a request's parameters that was found off the loop.
 type invalidQuery struct{ error }
 
-// runInQueue answers x with the result of build, which it calls off the loop. An error
-// is a message for the client. Loop only.
+// runInQueue runs build on a goroutine, as one of the queries in the queue of g's fleet, and
+// answers x with the result. An error from build is a message for the client. Loop only.
 func (s *Surface) runInQueue(x *serve.Exchange, g *auth.Grant, contentType string, build func(*listing.Queue) ([]byte, error)) {
 	queue, err := s.queries.QueueOf(g)
 	if err == nil {

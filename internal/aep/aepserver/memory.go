@@ -35,8 +35,9 @@ func (req *streamRequest) sizeBytes() int64 {
 	return fanout.SelectorBytes(entry.SelectorOf(req.filter)) + req.plan.SizeBytes()
 }
 
-// chargeUnstored counts a large event as its fleet's input while the store has it,
-// which can outlast the socket (R1832). sign is 1 before, and -1 after.
+// chargeUnstored charges a large event to its fleet's memory budget for input until the event
+// is stored, which may be after the socket has closed (R1832). sign is 1 to add the charge,
+// and -1 to remove it.
 func (k *socket) chargeUnstored(ev *aep.Event, sign int64) {
 	if n := int64(ev.SizeBytes()); n > fanout.OrdinaryBytes {
 		k.w.Budget().Account(k.fleet.Name).Charge(sign * n)

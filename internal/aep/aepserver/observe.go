@@ -10,10 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
-// Reasons for which the relay ends a consumer: a fixed set, so that they can be
-// labels.
+// The reasons for which the relay disconnects a client. The set is fixed, so that they can be
+// labels of a metric.
 const (
-	reasonHardLimit = "hard-limit"  // owes more than the hard limit (R422)
+	reasonHardLimit = "hard-limit"  // its unsent bytes exceed the hard limit (R422)
 	reasonOverrun   = "log-overrun" // the log has moved past it (R423)
 	reasonStalled   = "stalled"     // took nothing for 90 s (R424)
 	reasonPanic     = "internal-error"
@@ -91,8 +91,8 @@ func (s *Surface) Behind(w *serve.Worker) store.Behind { return s.store.Behind(s
 // UnusedExports lists the grants whose exports have all been useless. Any goroutine.
 func (s *Surface) UnusedExports() []otlpintake.Unused { return s.exports.Unused() }
 
-// cut counts a connection that the relay ends, and logs it unless the reason is
-// a shutdown. The line has no query or token (R15).
+// noteDisconnect counts a connection that the relay ends, and logs it unless the reason is a
+// shutdown. The log line has no query or token (R15).
 func (s *Surface) noteDisconnect(p *serve.Peer, kind, why string) {
 	p.NoteEnd(why)
 	s.disconnects.add(why)
@@ -108,8 +108,8 @@ func (s *Surface) noteDisconnect(p *serve.Peer, kind, why string) {
 		"queued_bytes", p.Member().QueuedBytes(), "lines_left_out", skipped)
 }
 
-// DroppedBytes returns how many bytes were owed to connections when they were
-// ended. Any goroutine.
+// DroppedBytes returns the total of the bytes that were still unsent when the relay
+// disconnected their clients. Any goroutine.
 func (s *Surface) DroppedBytes() int64 { return s.dropped.Load() }
 
 // Ready reports whether ingest would succeed now: the log has room. Any

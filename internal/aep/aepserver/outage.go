@@ -5,7 +5,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 )
 
-// A node that stays unready sends some of its readers away with these (R1632).
+// The reason and detail with which a node disconnects watchers and readers with a cursor when
+// it has been unready for too long, so that they go to another node (R1632).
 const (
 	reasonUnready = "unready"
 	detailUnready = "this node cannot reach its cluster's log"
@@ -19,8 +20,9 @@ func (s *Surface) outage() listing.Outage {
 	return s.cfg.Outage()
 }
 
-// Announce gives each watch a new snapshot if o.Outdated has changed (R1631). If o
-// refuses, it ends the watches and the readers with a cursor. Any goroutine.
+// Announce tells clients that an outage has begun, changed or ended. Each watch gets a new
+// snapshot if o.Outdated has changed (R1631). If o.Refuses is set, it disconnects the watchers
+// and the readers with a cursor instead. Any goroutine.
 func (s *Surface) Announce(o listing.Outage) {
 	changed := s.watches.SetOutdated(o.Outdated)
 	if !changed && !o.Refuses {
@@ -55,7 +57,9 @@ func (w *worker) announce(h serve.StreamHandler, refuses bool) {
 	}
 }
 
-// sendAway also refuses a frame, because clients do not retry after an error frame.
+// sendAway closes the socket so that its client reconnects to another node. It is also how a
+// subscribe or watch frame is refused during an outage, because clients do not retry after an
+// error frame.
 func (k *socket) sendAway() {
 	k.closeWith(1013, reasonUnready, serve.CloseTimeout, k.stopDelivery(reasonUnready, detailUnready))
 }

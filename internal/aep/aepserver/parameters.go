@@ -15,7 +15,8 @@ import (
 // maxIgnoredNames is how many parameters one warning names.
 const maxIgnoredNames = 8
 
-// watchRoute stands for a watch in parametersOf, because it reads others than the list does.
+// watchRoute is the key in parametersOf for a watch, which has the same path as the list of
+// sessions but other parameters.
 const watchRoute = "/sessions?watch=1"
 
 // parametersOf has the query parameters that a GET of each route reads, besides access_token.

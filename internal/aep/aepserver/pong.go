@@ -6,21 +6,25 @@ import (
 )
 
 const (
-	// Beyond maxDeferredPongs, or with a longer t than maxDeferredTBytes, a ping holds up the
-	// socket's input like any other frame.
+	// A socket remembers up to maxDeferredPongs pings that wait for a commit, each with a
+	// member t of up to maxDeferredTBytes. A ping beyond either limit pauses the socket's
+	// input instead, like any other frame that needs a reply.
 	maxDeferredPongs  = 8
 	maxDeferredTBytes = 40
-	// awaitedBytes is how much a ping must confirm to end the wait for a shared commit.
-	// Whoever sends that much in 25 ms is likely to wait for the pong before sending more.
+	// awaitedBytes is how many bytes of unstored events must precede a ping for it to start a
+	// commit at once, without waiting for a shared one. A publisher that sends so much within
+	// that wait of 25 ms is likely to wait for the pong before it sends more.
 	awaitedBytes = 4 << 10
 )
 
-// deferredReplies is what a socket answers once earlier events are stored. A pong acknowledges
-// those (R803), but the events behind the ping need not wait for it. Owned by the loop.
+// deferredReplies has the replies that a socket will send once its earlier events are stored.
+// A pong acknowledges all events before its ping (R803), so it must wait for them. Deferring
+// it lets the socket go on reading the events after the ping. Owned by the loop.
 type deferredReplies struct {
 	pongs []deferredPong // oldest first
-	// refusal follows the last pong, because a client may take it for the answer to
-	// what it sent after that ping. Input is held meanwhile, so there is only one.
+	// refusal is an error frame to send after the last deferred pong. If it went first, the
+	// client could blame it on a message from before that ping. The socket's input is paused
+	// meanwhile, so there is at most one.
 	refusal []byte
 	// slowed names the rate that an event has waited for since the last pong, if one has.
 	slowed string
@@ -57,7 +61,7 @@ func (k *socket) onPing(msg []byte) {
 // AnswersPending implements serve.PendingHandler.
 func (k *socket) AnswersPending() bool { return k.deferred != nil && len(k.deferred.pongs) > 0 }
 
-// replyAfterPongs sends a frame, but not before the pongs that are owed.
+// replyAfterPongs sends a frame after any deferred pongs.
 func (k *socket) replyAfterPongs(frame []byte) {
 	if !k.AnswersPending() {
 		k.peer.Reply(frame)
@@ -68,7 +72,9 @@ func (k *socket) replyAfterPongs(frame []byte) {
 	k.wait(forStored, nil)
 }
 
-// sendDeferred sends what has waited for an event of that size. A socket's events are stored in order.
+// sendDeferred is called when one of the socket's events, of size storedBytes, has been
+// stored. It sends the replies that have no more events to wait for. Counting bytes is enough,
+// because a socket's events are stored in order.
 func (k *socket) sendDeferred(storedBytes int32) {
 	if !k.AnswersPending() {
 		return
@@ -90,8 +96,9 @@ func (k *socket) sendDeferred(storedBytes int32) {
 	}
 }
 
-// noteSlowed has the next pong name the rate that an event waits for (R4030). A client that
-// has asked for none of these extensions gets only the pongs of AEP.
+// noteSlowed makes the next pong name the rate limit that is delaying an event (R4030). That
+// is an extension of AEP, so it applies only to a client whose hello has asked for another
+// extension: senders, cursors or a heartbeat.
 func (k *socket) noteSlowed(limit string) {
 	h := k.Greeting.Load()
 	if !h.Senders && !h.Cursor && h.Heartbeat == 0 {

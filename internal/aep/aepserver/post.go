@@ -80,9 +80,9 @@ func (s *Surface) logPost(x *serve.Exchange, grant *auth.Grant, from sender, rea
 	s.logRefusal(grant, from, "http", x.ClientAddr(), x.Now(), reason)
 }
 
-// body scans a request body line by line while it arrives. It keeps faults and
-// valid events; nothing is admitted before the last line has passed all
-// checks (R71).
+// body scans a request's body line by line as it arrives. It keeps the valid events, and the
+// first failure of each check. Nothing is admitted until the last line has passed all checks
+// (R71).
 type body struct {
 	s        *Surface
 	x        *serve.Exchange
@@ -105,7 +105,7 @@ type body struct {
 	from     sender // for the log, once events are dropped
 
 	endCursor history.Cursor // set by the store
-	lent      int64          // of account, until the store is done, even if the client leaves (R1832)
+	lent      int64          // bytes charged to account until the store is done, even if the client leaves (R1832)
 }
 
 // fault is the first line that breaks one check.
@@ -217,9 +217,9 @@ func (b *body) scanLine(x *serve.Exchange, line []byte) bool {
 	return b.scan(x, line)
 }
 
-// scan checks that one event is valid. A request with several faults is refused for the one
-// that comes first in the contract's order of checks, on whichever line it is. So after a
-// failure, scan runs only the checks that take precedence over it (R70, checks 5 to 9).
+// scan checks that one event is valid. If a request has several errors, it is refused for the
+// one that comes first in the contract's order of checks, whichever line that is on. So after
+// an error, scan runs only the checks that take precedence over it (R70, checks 5 to 9).
 func (b *body) scan(x *serve.Exchange, text []byte) bool {
 	line := b.lines
 	b.lines++

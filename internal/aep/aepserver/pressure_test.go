@@ -19,9 +19,9 @@ const (
 	hardBytes = 8_388_608
 )
 
-// fillBacklog publishes notice events until a socket that reads nothing has a backlog of exactly
-// bytes more, waits until it counts as stalled, and returns
-// the next sequence number.
+// fillBacklog publishes notice events until the backlog of a socket that reads nothing has
+// grown by exactly bytes. It waits until the socket counts as stalled, and returns the next
+// sequence number.
 func fillBacklog(r *aeptest.Rig, bytes, seq int) int {
 	r.T.Helper()
 	frame := func(seq, pad int) int {

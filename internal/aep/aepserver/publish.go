@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// maxUnstoredBytes is how far a socket may always be ahead of the history.
+	// maxUnstoredBytes is how many bytes of submitted but unstored events a socket may always
+	// have. store.AheadBytes may allow more.
 	maxUnstoredBytes = store.MinAheadBytes
 	// throttleCheck is how often the backlog of a throttled socket is checked.
 	throttleCheck = 100 * time.Millisecond
@@ -23,10 +24,10 @@ const (
 // onEvent handles the event that the worker has just scanned from msg: a command
 // is routed, any other event is published.
 //
-// A message that must wait is handled again from the start. So every reason to wait,
-// apart from a rate, is checked before the message is admitted, or it would count against
-// the rates twice. A command in a cluster also waits later, for the other nodes, but then
-// continues where it was.
+// A message that must wait is handled again from the start. So every reason to wait, apart
+// from a rate limit, is checked before the message is admitted, or it would count against the
+// rate limits twice. A command in a cluster also waits later, for the other nodes, but then
+// continues where it stopped.
 func (k *socket) onEvent(msg []byte) {
 	sc := &k.w.scanner
 	ev, err := sc.Event()
@@ -53,9 +54,9 @@ func (k *socket) onEvent(msg []byte) {
 		k.whenStoreHasRoom(func() { k.wake(forRoom) })
 		return
 	}
-	// Admission needs the session's owner. If the summary is only in the catalog, the
-	// session would pass for a new one, which anybody may take. A loop must not read the
-	// disk, so the message waits.
+	// Admission needs the session's owner. If the session's summary is only in the catalog on
+	// disk, the session would look like a new one, which anybody may take. A loop must not
+	// read the disk, so the message waits while the owner is loaded.
 	if names := store.OwnersToLoad(k.fleet, ev); len(names) > 0 {
 		k.wait(forAnswer, msg)
 		k.s.store.LoadOwners(k.fleet, names, func(err error) { k.w.OnLoop(func() { k.wakeAfterLoading(err) }) })
@@ -82,7 +83,8 @@ func (k *socket) admit(ev *aep.Event) hub.Denial {
 	return d
 }
 
-// wakeAfterLoading has the message handled again. After a failure, that asks anew.
+// wakeAfterLoading resumes the postponed message once its session's owner is loaded. After an
+// error it pauses first, because handling the message again repeats the load.
 func (k *socket) wakeAfterLoading(err error) {
 	if err != nil {
 		k.after(throttleCheck, func() { k.wake(forAnswer) })
@@ -126,9 +128,10 @@ func codeOf(d hub.Denial) string {
 	return aep.CodeLimitExceeded
 }
 
-// throttle holds an event and further input until every rate admits the
-// event (R649, R2400). Held input uses memory that all fleets share, so where reads
-// cannot pause, a sender more than one largest message ahead is disconnected.
+// throttle delays an event, and pauses the socket's input, until every rate limit admits the
+// event (R649, R2400). Where reading cannot be paused, input piles up in memory that all
+// fleets share. So a sender whose buffered input exceeds the maximum message size is
+// disconnected.
 //
 // Refusing the event would lose it: many publishers never read error frames, and the next
 // pong would acknowledge it. Waiting lets TCP slow the sender down instead.
@@ -175,8 +178,8 @@ type throttled struct {
 	denial hub.Denial
 }
 
-// dropThrottled counts and logs the event that waits, if there is one. No pong has
-// acknowledged it.
+// dropThrottled discards the event that is waiting for a rate limit, if there is one, and
+// counts and logs its loss. No pong has acknowledged it.
 func (k *socket) dropThrottled() {
 	held, ok := k.w.throttled[k]
 	if !ok {
@@ -205,8 +208,9 @@ func (k *socket) OnQueued() { k.wake(forStored) }
 // unstoredSize is what ev adds to socket.unstoredBytes.
 func unstoredSize(ev *aep.Event) int32 { return int32(min(ev.SizeBytes(), maxUnstoredBytes)) }
 
-// OnStored implements store.Submitter. After a failure that may pass, it closes the socket,
-// so that no pong can acknowledge the event.
+// OnStored implements store.Submitter. If the journal was full, it submits the event again
+// later. After other temporary failures it closes the socket, so that no later pong can
+// acknowledge the lost event.
 func (k *socket) OnStored(ev *aep.Event, err error) {
 	k.unstoredBytes -= unstoredSize(ev)
 	k.chargeUnstored(ev, -1)
@@ -238,9 +242,10 @@ func (k *socket) OnStored(ev *aep.Event, err error) {
 	}
 }
 
-// refuseTooLarge refuses an event that the history can never take. After a close, its
-// sender would resend it for ever (R3301). The pongs that are still owed answer later
-// pings, so unlike other refusals this one goes before them.
+// refuseTooLarge refuses an event that is too large for the history ever to store. It sends an
+// error frame and keeps the socket open, because after a close the sender would resend the
+// event for ever (R3301). Any deferred pongs answer pings that came after this event, so
+// unlike other refusals this one is sent before them.
 func (k *socket) refuseTooLarge(ev *aep.Event, err error) {
 	f := &aep.ErrorFrame{Code: aep.CodeLimitExceeded, Cause: ev.ID(), HasCause: true, Detail: err.Error()}
 	k.s.hub.CountRefusal()

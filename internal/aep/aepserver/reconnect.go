@@ -13,13 +13,14 @@ const (
 	// reconnectSlot spreads 10,000 clients over 2 s.
 	reconnectSlot    = 200 * time.Microsecond
 	maxReconnectWait = 10 * time.Second
-	// minStreamWait is for an EventSource, which has no back-off: it repeats the last wait
-	// for as long as the relay is away.
+	// minStreamWait is the least wait given to an SSE client. A browser's EventSource has no
+	// back-off: it repeats the last wait for as long as the relay is down.
 	minStreamWait = 100 * time.Millisecond
 )
 
-// reconnectSchedule gives each client that is sent away the next free time to return (R3306).
-// So the wait grows with the crowd, and is 0 for clients that leave one by one. Any goroutine.
+// reconnectSchedule spreads out the reconnects of clients that the relay disconnects together.
+// Each client gets the next free time slot (R3306). So the wait grows with the number of
+// clients, and is 0 for clients that leave one at a time. Any goroutine.
 type reconnectSchedule struct {
 	mu   sync.Mutex
 	next time.Time // guarded by mu
@@ -47,8 +48,9 @@ func endsManyConnections(reason string) bool {
 	return reason == aep.ReasonShuttingDown || reason == reasonUnready || reason == reasonReset
 }
 
-// lastBlock says why the stream ends and, if its client has asked for a heartbeat, when to
-// return. Other clients keep the wait of their first block.
+// lastBlock returns the stream's final SSE block, which says why the stream ends. If many
+// connections end together and the client has asked for a heartbeat, it also says when to
+// reconnect. Other clients keep the retry time from their first block.
 func (st *eventStream) lastBlock(why string) []byte {
 	if st.heartbeatMillis == 0 || !endsManyConnections(why) {
 		return st.comment(why)

@@ -18,11 +18,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-// Busy implements serve.Config.Busy. EventSource never reconnects after a status
-// other than 200, so it gets an empty stream that says when to retry. A
-// preflight succeeds, or the page could not read the refusal that follows.
-// Neither answer reveals more than a refusal, so neither needs a token. Any
-// goroutine.
+// Busy implements serve.Config.Busy. It returns the response for a request that the relay is
+// too busy to serve, or nil for the default one. A browser's EventSource never reconnects
+// after a status other than 200, so it gets an empty stream that says when to retry. A CORS
+// preflight succeeds, or the page could not read the refusal that follows. Neither answer
+// reveals more than a refusal, so neither needs a token. Any goroutine.
 func (s *Surface) Busy(h *http1.Head, reason string) *http1.Response {
 	return s.busyAt(time.Now(), h, reason)
 }
@@ -54,8 +54,8 @@ func isEventSource(h *http1.Head) bool {
 	return string(h.Method) == "GET" && endless && h.Lists("Accept", "text/event-stream") && h.Lists("Cache-Control", "no-cache")
 }
 
-// unavailable answers 503 and closes: a body that is still to come must not keep
-// its part of the budget (R46).
+// unavailable answers 503 and closes the connection, so that the rest of the request's body
+// does not keep using the memory budget (R46).
 func unavailable(x *serve.Exchange, reason string) {
 	x.Respond(&http1.Response{Status: 503, Fields: retryFields(time.Second), Body: []byte(reason + "\n")})
 }
@@ -74,8 +74,9 @@ func (s *Surface) retryLater(x *serve.Exchange, status int, reason string) {
 	x.Respond(&http1.Response{Status: status, Fields: retryFields(wait), Body: []byte(reason + "\n")})
 }
 
-// refuseConnection answers an error of Grant.Connect. A client that leaks connections may
-// leak refused ones too, so the relay does not wait for it to close (R3503).
+// refuseConnection answers a request for which Grant.Connect has failed. A client that leaks
+// connections may leak the refused ones too, so the relay closes at once and does not wait for
+// the client to close (R3503).
 func (s *Surface) refuseConnection(x *serve.Exchange, err error) {
 	x.SkipLinger()
 	s.retryLater(x, auth.RefusalStatus(err), err.Error())
@@ -112,8 +113,8 @@ func (from sender) clipped() sender {
 	return sender{termsafe.ForLog(from.source), termsafe.ForLog(from.agent), termsafe.ForLog(from.session)}
 }
 
-// refusalLimits limits the log lines about refusals. Senders are spread over
-// several limits, so that a noisy one does not hide all others.
+// refusalLimits rate-limits the log lines about refusals. Senders are hashed to separate
+// limiters, so that one noisy sender does not suppress the lines about all others.
 type refusalLimits struct {
 	sources [16]limit.Log // for plain tokens, which all have one name
 	grants  [64]limit.Log

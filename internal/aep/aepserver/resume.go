@@ -13,7 +13,8 @@ import (
 
 var readerSeed = maphash.MakeSeed()
 
-// replayersOf returns a fleet's own, so that no fleet makes another's be forgotten.
+// replayersOf returns a fleet's store.Replayers. Each fleet has its own, so that one fleet's
+// clients cannot evict the records of another's.
 func (s *Surface) replayersOf(f *hub.Fleet) *store.Replayers {
 	r, ok := s.replayers.Load(f)
 	if !ok {
@@ -25,12 +26,14 @@ func (s *Surface) replayersOf(f *hub.Fleet) *store.Replayers {
 	return r.(*store.Replayers)
 }
 
-// mayBeResent reports whether the reader may have its last event, held at p, from
-// another relay, and so may lack the other sessions' events before p. The sign is
-// a claimed session that begins here with that event, in mid-sequence: after a
-// restart, agents resend their last event to claim their session (R145).
-// Emitters count from 0 or 1. With a history, the claim may have been made on
-// another node or before this start.
+// mayBeResent reports whether a resuming reader may have got its last event from another
+// relay, or from before a restart, although this relay has that event at position p. If so,
+// the reader may lack the other sessions' events before p.
+//
+// After a restart, agents resend their last event to claim their session (R145). So the sign
+// is a claimed session whose first event here is the reader's last one, with a seq above 1
+// (emitters count from 0 or 1). With a history, any session counts as claimed, because the
+// claim may have been made on another node or before this start.
 func (s *Surface) mayBeResent(f *hub.Fleet, r *fanout.Resume, p stream.Pos) bool {
 	if summary.OriginOf(r.Last.Session).SkipsSeq() { // the relay is its emitter
 		return false

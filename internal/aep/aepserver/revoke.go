@@ -41,8 +41,9 @@ func (st *eventStream) EndIfRevoked() {
 	st.endWith(why)
 }
 
-// accessEnded returns a nil error while a connection may go on. An erasure counts as a
-// revocation, which all clients know (R3573).
+// accessEnded returns why a connection must end, or a nil error if it may go on. The erasure
+// of its fleet is reported as a revoked token, because all clients understand that reason
+// (R3573).
 func (s *Surface) accessEnded(g *auth.Grant, f *hub.Fleet, now time.Time) (why string, err error) {
 	if f.Erased() {
 		return reasonRevoked, errFleetErased
@@ -53,8 +54,9 @@ func (s *Surface) accessEnded(g *auth.Grant, f *hub.Fleet, now time.Time) (why s
 	return "", nil
 }
 
-// isWithheld reports whether the node is known to hold data of a fleet's former owner. The
-// fleet's connections then end as for a reset, after which all clients try again (R3923).
+// isWithheld reports whether the node refuses to serve a fleet because it still has data of an
+// erased fleet with the same name. The fleet's connections are then closed as for a reset of
+// the history, after which all clients reconnect (R3923).
 func (s *Surface) isWithheld(fleet string) bool {
 	return errors.Is(s.cfg.Auth.Withheld(fleet), auth.ErrWithheld)
 }

@@ -121,7 +121,8 @@ func (s *Surface) servePrivate(x *serve.Exchange, handle routeHandler, grant *au
 	}
 	switch h := x.Head; {
 	case errors.Is(err, auth.ErrBusy):
-		// The token could not be checked now, or its fleet is withheld. A 401 would make the client give it up.
+		// The token could not be checked just now, or its fleet is temporarily not served. A
+		// 401 would make the client discard a good token.
 		s.retryLater(x, 503, err.Error())
 	case err != nil:
 		// An upgrade that is refused ends its connection (R300).
@@ -195,9 +196,9 @@ func isPreflight(h *http1.Head) bool {
 	return string(h.Method) == "OPTIONS" && routes[string(h.Path)].cors
 }
 
-// refuseRepeated answers 400 if one of names has different values in the query,
-// and reports whether it did. A proxy that appends such a parameter to restrict a
-// client must not be overruled by the client's own.
+// refuseRepeated answers 400 if one of the named query parameters appears with different
+// values, and reports whether it did. A proxy may append such a parameter to restrict a
+// client, and the client must not be able to override that with its own.
 func refuseRepeated(x *serve.Exchange, names ...string) bool {
 	name := http1.RepeatedQuery(x.Head.RawQuery, names...)
 	if name != "" {
@@ -224,8 +225,8 @@ func (s *Surface) checkGuard(h *http1.Head) error {
 	return s.cfg.Guard.Check(origin, origin != nil, h.Host, h.HasHost)
 }
 
-// discover serves the discovery document (R55). A page that the guard refuses
-// gets it without the boot id, by which any site could recognise the visitor.
+// discover serves the discovery document (R55). A web page whose origin is not allowed gets it
+// without the boot id, which any site could otherwise use to recognise the visitor.
 func (s *Surface) discover(x *serve.Exchange, grant *auth.Grant) {
 	document := s.boot.Load().discovery
 	if x.Head.Header("Origin") != nil && s.checkGuard(x.Head) != nil {

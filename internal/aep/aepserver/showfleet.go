@@ -5,8 +5,9 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 )
 
-// fleetFilterRefusal is for a reader who is shown fleets and filters by them. Filters see
-// an event as it was published, so only forged events would match (R2804).
+// fleetFilterRefusal is the error for a reader that asks to see each event's fleet and also
+// filters on that attribute. Filters see an event as it was published, before the relay adds
+// the fleet, so only events with a forged attribute would match (R2804).
 const fleetFilterRefusal = "a filter cannot test " + aep.AttrFleet + "; to read one fleet, use a grant of that fleet"
 
 // asksForFleets reports whether h asks for a stream whose events name their fleet.

@@ -23,8 +23,8 @@ const (
 	// the relay shuts down (R462).
 	socketDrainTimeout = 2 * time.Second
 
-	// The largest message is small before the hello. After it, it is that of a request's
-	// body, but at least leastLimitBytes (R332).
+	// The maximum size of a message is helloLimitBytes before the hello. Afterwards it is that
+	// of a request's body, but at least leastLimitBytes (R332).
 	helloLimitBytes = 64 << 10
 	leastLimitBytes = 1 << 20
 
@@ -125,9 +125,9 @@ func (k *socket) LimitSetting() string {
 
 // OnText implements serve.SocketHandler. The first case that matches decides (R306).
 //
-// The protocol has no acknowledgement for an event. A client takes the answer to any later
-// frame as one, because frames are handled in order. So no answer may overtake an event
-// that is not stored yet, or follow one that was ignored (R803).
+// AEP has no acknowledgement for an event. Because frames are handled in order, a client takes
+// the reply to any later frame as one. So a reply must not be sent while an earlier event is
+// unstored, or after an event was ignored (R803).
 func (k *socket) OnText(msg []byte) {
 	if !k.storesEvents() {
 		k.wait(forClose, nil) // a Pong behind this message would acknowledge it
@@ -153,13 +153,15 @@ func (k *socket) OnText(msg []byte) {
 	case isEventType(typ):
 		k.onEvent(msg)
 	case k.ending:
-		// In a shutdown only events still count. A client cannot know of it in time, and many
-		// never resend.
+		// During a shutdown, ignore everything but events. Events are still taken because the
+		// client cannot learn of the shutdown in time, and many clients never resend.
 	case string(typ) == "ping":
-		// Its pong waits for the earlier events too, but later ones may go on meanwhile.
+		// The pong waits until the earlier events are stored, but later events are handled
+		// meanwhile.
 		k.onPing(msg)
 	case string(typ) == aep.FrameRelease:
-		// It has no answer, and events claim when they are admitted, so it needs no commit.
+		// A release need not wait for earlier events to be stored: it has no reply that could
+		// acknowledge them, and they made their claims when they were admitted.
 		k.onRelease()
 	case k.unstoredBytes > 0: // an answer would acknowledge those events (R803)
 		k.requestCommit()

@@ -122,9 +122,9 @@ func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamReq
 	}
 }
 
-// negotiateStream returns the response's fields, and whether they announce gzip
-// (R720). Accept-Encoding alone is not enough: HTTP libraries send it for
-// programs that read the raw body.
+// negotiateStream returns the response's header fields, and whether the stream is compressed
+// with gzip (R720). The client must ask with compress=1. Accept-Encoding alone is not enough,
+// because HTTP libraries add it even for programs that read the raw body.
 func negotiateStream(x *serve.Exchange) (fields []http1.Field, gzip bool) {
 	compress, _ := http1.QueryValue(x.Head.RawQuery, "compress")
 	switch accepted := x.Head.Header("Accept-Encoding"); {
@@ -138,8 +138,9 @@ func negotiateStream(x *serve.Exchange) (fields []http1.Field, gzip bool) {
 	return gzipFields, true
 }
 
-// confirming returns the fields of a stream's response, with a confirmation of the fleets
-// and the heartbeat if h asks for them (R2803, R3303). It does not change its argument.
+// confirming returns the header fields of a stream's response. If the request h asks for a
+// heartbeat, or for each event to name its fleet, it adds headers that confirm those options
+// (R2803, R3303). It does not modify fields.
 func confirming(fields []http1.Field, h *http1.Head) []http1.Field {
 	var exposed []string
 	confirm := func(name, value string) {
@@ -281,15 +282,16 @@ type eventStream struct {
 // begin registers the stream and returns its first block, which says that the stream is
 // open and how long to wait before a reconnect (R274).
 //
-// A stream is one of three kinds: a watch of rows, a reader with a cursor, or a reader that
-// resumes by its sessions' positions. An EventSource shows no comments to its page, so a
-// reader that asks for notices gets the opening as a named event too.
+// A stream is one of three kinds: a watch of the session list, a reader with a cursor, or a
+// reader that resumes from a sequence number in each session. A browser's EventSource hides
+// comments from its page, so a client that asks for notices also gets the opening as a named
+// event.
 func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	st.peer = p
 	if st.live {
 		st.fleet.Streams.Add(1)
-		// Publishers' events may wait for a shared commit only while no reader's delay is too
-		// short for that wait (R1912).
+		// Group commit delays events, so the store turns it off while any subscriber's
+		// delivery delay is too short to hide that wait (R1912).
 		st.s.store.NoteLowLatency(p, store.IsLowLatency(req.delay.InForce))
 	}
 	if st.live || st.heartbeatMillis != 0 {
@@ -303,8 +305,9 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 		return st.beginWatch(req, wire)
 	}
 	if req.cursor {
-		// Both SSE formats have a variant with cursors. The Wire constants list the variants
-		// in the order of the formats, so one offset leads from either format to its variant.
+		// Both SSE formats, chunked and plain, have a variant with cursors. The Wire constants
+		// list the variants in the same order as the formats, so adding one offset converts
+		// either format to its variant.
 		st.subscribeAtCursor(req, wire+entry.WireCursorChunked-entry.WireChunked)
 	} else {
 		st.subscribe(req, wire)
@@ -321,10 +324,11 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	return st.appendWarnings(st.appendNotice(st.openingBlock(req.start), "open", opened), req)
 }
 
-// openingBlock returns a stream's first block, with start as its id. Without one, an
-// EventSource that asked for "now" and is dropped before its first event would ask for "now"
-// again, and miss what came in between. A start that is absent or cannot be read gives no id:
-// the latter's stream begins with a gap, whose id must be the first (R834).
+// openingBlock returns a stream's first SSE block, with the cursor start as its id. Without
+// that id, an EventSource that asked for "now" and loses its connection before the first event
+// would ask for "now" again, and miss the events in between. If start is zero, because the
+// client gave no cursor or an unreadable one, the block has no id. After an unreadable cursor
+// the stream begins with a gap notice, whose id must be the first one (R834).
 func (st *eventStream) openingBlock(start history.Cursor) []byte {
 	comment := "open " + st.s.Boot()
 	if start.Kind == 0 {
@@ -405,15 +409,16 @@ func (st *eventStream) AppendGap(dst []byte, _ *fanout.Sub, name string, at stre
 	return st.appendNotice(dst, "replay-exhausted", aep.AppendReplayExhausted(nil, nil, name, at.Epoch, at.Seq))
 }
 
-// AppendShed implements fanout.Owner. It tells a slow client how many events it has lost
-// (R424a).
+// AppendShed implements fanout.Owner. It tells a slow consumer how many events were dropped
+// for it (R424a).
 func (st *eventStream) AppendShed(dst []byte, n int64) []byte {
 	dst = append(dst, st.comment("shed "+strconv.FormatInt(n, 10))...)
 	return st.appendNotice(dst, "shed", aep.AppendShed(nil, n))
 }
 
-// WantsShedEarly implements fanout.EarlyShedOwner: after a later event, a page's
-// Last-Event-ID is past the shed ones (R424a).
+// WantsShedEarly implements fanout.EarlyShedOwner. A client that asks for notices must learn
+// of dropped events before it gets a later event, because that event moves its Last-Event-ID
+// past the dropped ones (R424a).
 func (st *eventStream) WantsShedEarly() bool { return st.notices }
 
 // Replayed implements fanout.Owner: live=0 ends here (R275).
@@ -423,9 +428,10 @@ func (st *eventStream) Replayed() {
 	st.peer.EndStream()
 }
 
-// Cut implements fanout.Owner. It drops queued output and resets the connection
-// (R427). A reader that the log overtakes with nothing queued is notified
-// instead, and its stream ends normally (R423).
+// Cut implements fanout.Owner: it disconnects the client, by dropping its unsent output and
+// resetting the connection (R427). The exception is a client whose unread events the log has
+// overwritten while it had no unsent output. It gets a comment that says so, and its stream
+// ends normally (R423).
 func (st *eventStream) Cut(c fanout.Cut) {
 	st.s.noteDisconnect(st.peer, "sse", reasonOf(c))
 	if c == fanout.CutOverrun && st.peer.QueuedBytes() == 0 {

@@ -29,7 +29,8 @@ type Config struct {
 	Outage func() listing.Outage // must not block
 	// Devices serves the routes of notifications. guarded is the Guard's refusal, or nil.
 	Devices func(x *serve.Exchange, g *auth.Grant, guarded error)
-	// FinishErasures, if not nil, waits until erased fleets have left the node's own files.
+	// FinishErasures, if not nil, waits until the data of erased fleets has been removed from
+	// the node's own files.
 	FinishErasures func() error
 
 	BufferEvents   int   // as discovery states it (R55)
@@ -71,7 +72,7 @@ type Surface struct {
 	sealed      atomic.Bool // pings are not answered any more
 	disconnects disconnectCounters
 	erasing     atomic.Int64 // requests under way
-	dropped     atomic.Int64 // bytes owed to connections that were ended
+	dropped     atomic.Int64 // bytes that were unsent when their connections were ended
 }
 
 // worker is what the surface has per loop. Owned by that loop.
@@ -82,7 +83,8 @@ type worker struct {
 	filter   parseCache[aep.Filter]
 	watchers map[*serve.Peer]*listing.Watcher
 
-	// throttled has the sockets that wait for a rate. A field would make every socket larger.
+	// throttled has the sockets that are waiting for a rate limit. It is a map here because
+	// few sockets ever wait, and a field would make every socket larger.
 	throttled map[*socket]throttled
 }
 
@@ -146,9 +148,9 @@ func (s *Surface) setBoot(id string) {
 // Boot returns the id of this start, or of the history (R55, R804). Any goroutine.
 func (s *Surface) Boot() string { return s.store.Boot() }
 
-// SealRequests stops acknowledging requests: unfinished ones get 503. Streams
-// are about to end, so a 202 could no longer promise delivery. Events
-// acknowledged earlier are already in the log. Any goroutine.
+// SealRequests is called at a shutdown, and stops acknowledging HTTP requests: unfinished ones
+// get 503. Streams are about to end, so a 202 could no longer promise delivery. Events that
+// were acknowledged earlier are already in the log. Any goroutine.
 func (s *Surface) SealRequests() { s.store.Shut() }
 
 // Seal is SealRequests, and also stops answering pings on sockets, because a

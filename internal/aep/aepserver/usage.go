@@ -10,7 +10,7 @@ import (
 )
 
 // getUsage implements GET /usage, the totals of tokens and cost (R2310). A report may be
-// large, so it is made in the fleet's lane and not on the loop.
+// large, so it is built in the fleet's queue of queries and not on the loop.
 func (s *Surface) getUsage(x *serve.Exchange, g *auth.Grant) {
 	if !s.guarded(x) {
 		return

@@ -20,9 +20,9 @@ const (
 	forClose              // the relay shuts down, and has no history
 )
 
-// wait holds the socket's input until wake is called with the same reason. If msg
-// is not nil, it is the current message, borrowed until return, and is handled
-// again then. A later wait replaces the reason.
+// wait pauses the socket's input until wake is called with the same reason. If msg is not nil,
+// it is the current message, which is handled again after the wake. msg is borrowed until
+// return. A later call of wait replaces the reason.
 func (k *socket) wait(why waitReason, msg []byte) {
 	k.waitsFor = why
 	if msg != nil {
@@ -41,8 +41,9 @@ func (k *socket) wake(why waitReason) {
 	}
 }
 
-// PostponeAck implements serve.AckHandler (R803): the engine postpones the Ping or
-// Close itself.
+// PostponeAck implements serve.AckHandler. The reply to a WebSocket Ping or Close frame
+// acknowledges all earlier events (R803), so it returns true while any of them is unstored.
+// The engine then keeps the frame, and handles it again when the input resumes.
 func (k *socket) PostponeAck() bool {
 	if k.unstoredBytes > 0 {
 		k.wait(forStored, nil)

@@ -13,15 +13,17 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// Claims are not in the log. A node with watchers asks the others once a tick for
-// what has changed since their last answers (R1108). The node that asks keeps the
-// place, so a lost message only makes the next answer longer.
+// Claims are not stored in the history, so nodes must ask each other for them. While a node
+// has clients that watch the session list, it asks the other nodes once a tick which claims
+// have changed since their last answers (R1108). The asking node remembers its position in
+// each node's log of changes, so a lost message only makes the next answer longer.
 const (
 	// claimLogFor is how long after a request a node still logs its changes.
 	claimLogFor = time.Minute
 	// maxLoggedClaims bounds that log. A node that is further behind gets all claims.
 	maxLoggedClaims = 8192
-	// claimsLastFor is how long, beyond a tick, the claims of a silent node count.
+	// claimsLastFor is how long, in addition to one tick, the claims of a node that has
+	// stopped answering are still believed.
 	claimsLastFor = 3 * time.Second
 	// firstClaimsWait is how long the first snapshot waits for the other nodes.
 	firstClaimsWait = 250 * time.Millisecond
@@ -67,15 +69,16 @@ func (r *Router) LeaveClaim(f *hub.Fleet, session string, k *hub.Claimant) {
 	r.noteClaim(f, session)
 }
 
-// noteBeginning follows the first event of a session in a fleet with owners: earlier claims
-// may no longer count.
+// noteBeginning is called after the first event of a session in a fleet with owners. The
+// session now has an owner, so earlier claims by other people may have become invalid.
 func (r *Router) noteBeginning(f *hub.Fleet, session string) {
 	if _, count := f.Claims.Target(session); count > 0 {
 		r.noteClaim(f, strings.Clone(session))
 	}
 }
 
-// noteClaim follows each change of a session's claimants. Any goroutine.
+// noteClaim must be called after each change of a session's claimants. It updates the
+// summaries and, while other nodes are asking, the log of changes. Any goroutine.
 func (r *Router) noteClaim(f *hub.Fleet, session string) {
 	r.ReportClaim(f, session)
 	l := &r.claimLog
@@ -95,7 +98,9 @@ func (r *Router) noteClaim(f *hub.Fleet, session string) {
 	l.changed, l.next = append(l.changed, sessionKey{f, session}), l.next+1
 }
 
-// since returns what follows the place that known has for this log.
+// since returns the sessions whose claims have changed since the asking node's position in
+// this log. known has that node's positions, by log id. If the position is missing or too old,
+// news.Full is set instead.
 func (l *claimLog) since(known map[uint64]uint64) (news claimNews, changed []sessionKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +116,9 @@ func (l *claimLog) since(known map[uint64]uint64) (news claimNews, changed []ses
 	return news, slices.Clone(l.changed[len(l.changed)-int(l.next-place):])
 }
 
-// answerClaims reads the claims after the log, so a change in between comes again.
+// answerClaims fills in the answer to another node's request for changed claims. It reads the
+// log of changes first and the claims afterwards, so a change in between is reported again
+// next time and is not lost.
 func (r *Router) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
 	var changed []sessionKey
 	if a.News, changed = r.claimLog.since(known); a.News.Full {
@@ -206,7 +213,9 @@ func (m *claimMirror) places() map[uint64]uint64 {
 	return known
 }
 
-// apply reports whether claims have changed that the answers do not name.
+// apply updates the mirror from the nodes' answers, and drops the nodes that have not answered
+// for lifetime. It reports whether claims may have changed besides those that the answers list
+// by name, in which case the caller must recheck all sessions.
 func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (others bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -13,8 +13,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// maxForwardDelay is how long after naming its claimant a node accepts the command.
-// It covers the wait for the other nodes and for the audit copy.
+// maxForwardDelay is how long after a node has reported a claimant it still accepts the
+// forwarded command. The time covers the sending node's waits for the other nodes' answers and
+// for the command's audit copy to be stored.
 const maxForwardDelay = 20 * time.Second
 
 // Command is what routing needs of a command.
@@ -23,8 +24,9 @@ type Command struct {
 	Frame             []byte // for the target; nil while it is being looked for
 }
 
-// FramesFor returns what a claimant gets: the command, after its sender's name if it has
-// asked for that (R1700). They are one write, so nothing comes between them.
+// FramesFor returns the bytes to write to a claimant: the command, preceded by a frame with
+// the sender's name if the claimant has asked for that (R1700). Both frames go in one write,
+// so that no other frame comes between them.
 func (c Command) FramesFor(k *hub.Claimant, sender *auth.Grant) []byte {
 	if !k.Hello.Senders || sender.Name == "" {
 		return c.Frame
@@ -32,15 +34,17 @@ func (c Command) FramesFor(k *hub.Claimant, sender *auth.Grant) []byte {
 	return append(entry.TextFrame(aep.AppendSender(nil, c.ID, sender.Name)), c.Frame...)
 }
 
-// needsOwner reports whether only those may send a command who answer for the session's
-// owner. Anybody may stop an agent (R1714).
+// needsOwner reports whether the command's sender must be allowed to answer for the session's
+// owner. Cancel and pause are exempt, so that anybody with the right to control can stop an
+// agent (R1714).
 func (c Command) needsOwner() bool { return c.Type != "control.cancel" && c.Type != "control.pause" }
 
 // Refusal is why a command is not delivered. The zero value is no refusal.
 type Refusal struct {
 	Code, Detail string
-	// Permanent marks a refusal that will not pass, although others with its code do. It
-	// marks the exception because the refusals of an older node lack it.
+	// Permanent says that a retry cannot succeed, although Code usually means a temporary
+	// refusal. The field marks this exception, and not the temporary case, because older nodes
+	// do not send it.
 	Permanent bool
 }
 
@@ -116,18 +120,19 @@ func (r *Router) CheckClaimants(g *auth.Grant, session string, found Claimants) 
 	return Refusal{}
 }
 
-// heldElsewhere reports whether g sees the session in another fleet
-// too (R647). Otherwise, while an agent is offline, any fleet could receive its
-// commands by claiming its session's name.
+// heldElsewhere reports whether g can see a session of the same name in a fleet other than the
+// claimant's. The command is then refused as ambiguous (R647). Otherwise, while an agent is
+// offline, any other fleet could receive its commands by claiming its session's name.
 func (r *Router) heldElsewhere(g *auth.Grant, claimed, session string) bool {
 	return slices.ContainsFunc(r.hub.FleetsOf(g), func(f *hub.Fleet) bool {
 		return f.Name != claimed && (f.FirstEvent(session) != nil || f.Summaries.IsOpen(session))
 	})
 }
 
-// deliverForwarded sends a command from another node to its target. A node that
-// was suspended or cut off must not deliver what its sender has long given up. Any
-// goroutine, also for done.
+// deliverForwarded sends a command that another node has forwarded to its target on this node.
+// It refuses if this node has lost contact with the cluster or the command is too old, as
+// after the process was suspended, because the sender may have given up long ago. Any
+// goroutine may call it, and done may run on any.
 func (r *Router) deliverForwarded(g *auth.Grant, c Command, target Claimants, done func(Refusal)) {
 	switch err := r.cluster.Check(); {
 	case err != nil:
@@ -175,8 +180,9 @@ func (r *Router) FindInCluster(g *auth.Grant, c Command) (Claimants, Refusal) {
 			found.node = a.node
 		}
 	}
-	// A node that is gone can deliver nothing, but the claimant may be about to
-	// reconnect from there (R867).
+	// A node that has left the cluster cannot have a reachable claimant, so its missing answer
+	// does not matter if a claimant was found. If none was, the agent may be about to
+	// reconnect from that node, so the refusal is temporary (R867).
 	if _, gone := errors.AsType[nodeGone](err); err != nil && (!gone || found.Count == 0) {
 		return found, Refusal{Code: aep.CodeUnavailable, Detail: err.Error()}
 	}
@@ -206,8 +212,8 @@ func forwardRequest(g *auth.Grant, c Command, target Claimants) []byte {
 	return encodeGob(request)
 }
 
-// Forward sends a command to its target's node. It never retries: only the answer may
-// have been lost. It blocks.
+// Forward sends a command to its target's node. It never retries, because the command may have
+// been delivered and only the answer lost. It blocks.
 func (r *Router) Forward(g *auth.Grant, c Command, target Claimants) Refusal {
 	var a nodeAnswer
 	data, err := r.cluster.Ask(target.node, forwardRequest(g, c, target))

@@ -7,12 +7,13 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// ClaimsElsewhere asks the other nodes, if any, about the sessions of one page of a list,
-// which are given by fleet (R3245). That list must work during a failure, so a node that
-// does not answer has no claims. It blocks.
+// ClaimsElsewhere asks the other nodes, if there are any, which of the sessions on one page of
+// a list they have claims on (R3245). sessions has the names by fleet. Lists must keep working
+// when a node fails, so a node that does not answer is treated as having no claims. It blocks.
 //
-// A node of 1.2.0 or earlier ignores the names, and takes the request for that of a mirror.
-// So it sends all its claims once, and then only what has changed.
+// A node of 1.2.0 or earlier ignores the names, and treats the request as the periodic one for
+// changed claims (claimsync.go). So it sends all its claims once, and then only the changes.
+// r.olderNodes keeps track of those.
 func (r *Router) ClaimsElsewhere(g *auth.Grant, sessions map[string][]string) RemoteClaims {
 	if r.cluster == nil || len(sessions) == 0 {
 		return nil

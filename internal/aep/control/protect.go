@@ -2,9 +2,10 @@ package control
 
 import "github.com/sluice-relay/sluice/internal/aep/hub"
 
-// ReportClaim tells a fleet's summaries and buffers whether a session is claimed, here or on
-// a node that is mirrored (R1641). Two callers may overtake each other, so each checks
-// afterwards that what it has said still holds.
+// ReportClaim tells a fleet's summaries and buffers whether a session is claimed, on this node
+// or on another whose claims are mirrored here (R1641). Concurrent calls could write their
+// results in the wrong order, so each call checks the claims again after writing, and repeats
+// if they have changed.
 func (r *Router) ReportClaim(f *hub.Fleet, session string) {
 	claimed := r.isClaimed(f, session)
 	for {
@@ -27,7 +28,8 @@ func (r *Router) isClaimed(f *hub.Fleet, session string) (claimed bool) {
 	return claimed || r.mirror.Load().claimOn(f, session).Connected
 }
 
-// reportAllClaims follows an answer that has hashes in place of names.
+// reportAllClaims rechecks the claims on all of a fleet's sessions. That is needed after a
+// node has sent its full list of claims, which has only hashes of the sessions' names.
 func (r *Router) reportAllClaims(f *hub.Fleet) {
 	r.reportEndedClaims(f)
 	for _, session := range f.Summaries.UnclaimedNames() {
@@ -45,7 +47,8 @@ func (r *Router) reportEndedClaims(f *hub.Fleet) {
 	}
 }
 
-// forgetRemoteClaims follows the end of a mirror.
+// forgetRemoteClaims is called when this node stops mirroring the other nodes' claims. It
+// marks the sessions that only they had claimed as unclaimed.
 func (r *Router) forgetRemoteClaims() {
 	for _, f := range r.hub.All() {
 		r.reportEndedClaims(f)

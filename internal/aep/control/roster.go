@@ -9,8 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// maxRosterBytes bounds a roster, which is one frame. A larger one is refused, never cut
-// (R381).
+// maxRosterBytes bounds a roster, which is sent as one frame. A larger one is refused, never
+// truncated (R381).
 const maxRosterBytes = 1 << 20
 
 // roster is a list of claims. It has no entries once Bytes exceeds maxRosterBytes.

@@ -37,7 +37,8 @@ type Cluster interface {
 	MaxRequestBytes() int
 }
 
-// nodeGone is the error of AskAll if only nodes without a connection are missing.
+// nodeGone is the error that AskAll returns if every node that failed to answer is no longer
+// connected to the cluster.
 type nodeGone interface {
 	error
 	NodeGone()
@@ -106,7 +107,8 @@ type nodeRequest struct {
 	Fleet     string
 	AllFleets bool
 	Filter    string
-	// Who it is, for the target and its owner. A node of 1.0.0 does not say.
+	// Who the client is, for naming the sender to the target and for checking the session's
+	// owner. A node of 1.0.0 does not send these fields.
 	Name       string
 	Workload   bool
 	AnswersFor []string
@@ -217,8 +219,8 @@ func (r *Router) collect(request *nodeRequest) ([]nodeAnswer, error) {
 // TooManyAsking is the reason for a refusal after CountAsking.
 var TooManyAsking = fmt.Sprintf("more than %d commands and roster requests are waiting for other nodes (fixed limit)", maxAsking)
 
-// CountAsking changes the number of a fleet's requests, unless it would exceed
-// maxAsking.
+// CountAsking adds delta to the number of a fleet's requests that wait for other nodes. If the
+// result would exceed maxAsking, it changes nothing and returns false.
 func (r *Router) CountAsking(f *hub.Fleet, delta int) (ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -231,9 +233,9 @@ func (r *Router) CountAsking(f *hub.Fleet, delta int) (ok bool) {
 	return ok
 }
 
-// announce makes the other nodes probe their claimants of a session (R392). It
-// does not block. An announcement may be lost: a command that is refused as
-// ambiguous repeats it.
+// announce asks the other nodes to ping their claimants of a session, to find dead connections
+// (R392). It does not block. Losing an announcement is harmless, because each command that is
+// refused as ambiguous announces the session again.
 func (r *Router) announce(fleet, session string) {
 	if r.cluster == nil {
 		return

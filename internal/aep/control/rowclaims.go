@@ -26,6 +26,8 @@ func localClaim(f *hub.Fleet, session string) (c summary.Claim) {
 	return c
 }
 
+// maxCommandsBytes bounds the list of commands in a session's row. The list comes from the
+// agent's hello, and is repeated in each of its rows for every watcher.
 const maxCommandsBytes = 1024
 
 // commandsText returns as many of the commands among types as fit in maxCommandsBytes.

@@ -1,17 +1,41 @@
-// Package entry turns AEP events into entries of the engine's log, and entries into
-// frames.
+// Package entry turns AEP events into entries of the engine's log, and entries into frames.
 //
-// It owns what an entry holds (entry.go): the event, the key of its fleet and, with a
-// history, its place. It also owns the forms in which readers get an entry (forms.go,
-// frames.go), and the selectors that choose entries (selector.go). It keeps no state,
-// and knows no grant or socket.
+// # The problem
 //
-// The log also holds rows, which are no events. Code that reads it must expect that
-// [EventOf] returns nil.
+// The engine delivers entries without knowing any protocol, and all fleets (tenants) share one
+// log. Subscribers want the same event in different encodings: for WebSocket or SSE, at
+// different capture levels (how much content they may see), with or without a cursor. Encoding
+// it for each subscriber would be too slow, and no subscriber may get another fleet's event.
 //
-// Thread rule: any goroutine. An entry is immutable once it is appended.
+// # How it works
 //
-// Rejected designs:
+//	aep.Event + fleet + cursor --> stream.Entry --> the engine's log
+//	                                                      |
+//	aep.Filter + fleet --> selector --------------------> match
+//	                                                      |
+//	wire format + capture ceiling --> form -------------> frame --> subscribers
+//
+// The engine calls this package for each entry:
+//
+//	AppendKeys: the event's index keys, which find candidate subscriptions (entry.go)
+//	Match: is the event in the subscription's fleet, and does it pass? (selector.go)
+//	Resolve: map forms that give the same bytes to a single form (forms.go)
+//	AppendFrame: encode that form, once for all its subscribers (forms.go, frames.go)
+//
+// An entry holds the event, the key of its fleet and, with a history, its cursor. The package
+// knows no grant or socket, and its only state is a table that interns large filters
+// (shared.go).
+//
+// # Entries that are not events
+//
+// The log also holds rows, which are changes of the session list. Code that reads the log must
+// expect [EventOf] to return nil.
+//
+// # Invariants
+//
+// An entry is immutable once it is appended, so any goroutine may use it.
+//
+// # Rejected designs
 //
 //   - Writing the fleet into each event when it is admitted: every reader's bytes and
 //     the history would change.

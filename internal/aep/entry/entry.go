@@ -28,9 +28,9 @@ func initEntry(e *stream.Entry, ev *aep.Event) *stream.Entry {
 	return e
 }
 
-// FleetKey identifies a fleet in events and in the index. It is one pointer, so an
-// entry knows its fleet's name at no cost in memory, and comparing two keys reads
-// nothing else. The zero value is the default fleet's.
+// FleetKey identifies a fleet in log entries and in the index of filters. It is a single
+// pointer, so an entry can find its fleet's name without storing it, and comparing two keys
+// reads no other memory. The zero value is the default fleet's key.
 type FleetKey struct{ fleet *keyedFleet }
 
 // keyedFleet is immutable.
@@ -51,8 +51,8 @@ func NewFleetKey(n int, name string) FleetKey {
 
 func (k FleetKey) isDefault() bool { return k.fleet == nil }
 
-// fleetEvent is an event of a fleet other than the default one, whose events stay
-// unwrapped so that a relay without fleets does no extra work.
+// fleetEvent wraps an event with its fleet's key. Events of the default fleet are not wrapped,
+// so that a relay without fleets does no extra work.
 type fleetEvent struct {
 	*logged
 	key FleetKey
@@ -62,7 +62,8 @@ type fleetEvent struct {
 type storedEvent struct {
 	fleetEvent
 
-	// The fields of its history.Cursor. The struct would leave no room for waitedMillis.
+	// The fields of the event's history.Cursor. They are stored separately so that
+	// waitedMillis can use the bytes that the struct would waste on padding.
 	batch             uint64
 	millis            int64
 	index, check, log uint32
@@ -79,7 +80,7 @@ func (e *storedEvent) after() history.Cursor {
 // Waited implements stream.LateEvent.
 func (e *storedEvent) Waited() time.Duration { return time.Duration(e.waitedMillis) * time.Millisecond }
 
-// The sizes of the two.
+// The sizes of a fleetEvent and of a storedEvent.
 const (
 	fleetEventBytes  = 16
 	storedEventBytes = 48
@@ -95,8 +96,9 @@ func (k FleetKey) Entry(ev *aep.Event) *stream.Entry {
 	return e
 }
 
-// AppendKeys implements stream.Event. Each key appears twice: as it is, for
-// readers of all fleets, and combined with the fleet's key.
+// AppendKeys implements stream.Event. It appends each index key of the event twice: unchanged,
+// for subscribers of all fleets, and combined with the fleet's mask, for subscribers of this
+// fleet.
 func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
 	start := len(dst)
 	dst = e.logged.AppendKeys(dst)
@@ -110,7 +112,8 @@ func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
 	return append(dst, mask)
 }
 
-// Unwrap returns an event of the log and its fleet, or nil for a row.
+// Unwrap returns the AEP event in a log entry, and its fleet. The event is nil if the entry is
+// a [Row].
 func Unwrap(e stream.Event) (*aep.Event, FleetKey) {
 	if l, ok := e.(*logged); ok {
 		return (*aep.Event)(l), FleetKey{}
@@ -129,7 +132,8 @@ func EventOf(e *stream.Entry) *aep.Event {
 	return ev
 }
 
-// IsStored reports whether e is neither a live-only event (R805) nor a row.
+// IsStored reports whether e is an event that replays include. Live-only events, such as
+// heartbeats (R805), and rows are not.
 func IsStored(e *stream.Entry) bool {
 	ev := EventOf(e)
 	return ev != nil && ev.Class() == aep.ClassOrdinary
@@ -148,15 +152,17 @@ func ParseRecord(sc *aep.Scanner, r *history.Record) (*aep.Event, error) {
 	return sc.Event()
 }
 
-// Row is an entry's content that is no event, but has a place.
+// Row is the content of a log entry that announces a change of the session list. It is not an
+// event and is not stored in the history, but it borrows the cursor of the event before it, so
+// that the log stays sorted by cursor.
 type Row interface {
-	// After returns the place of the last event before it, if there is a history.
+	// After returns the cursor of the last event before the row, if there is a history.
 	After() history.Cursor
-	// Follow sets that place, before the entry is appended.
+	// Follow sets that cursor. Call it before the entry is appended.
 	Follow(history.Cursor)
 }
 
-// PlaceAfter returns the place in the history that follows an entry, or zero without one.
+// PlaceAfter returns the history cursor that follows an entry, or zero if there is no history.
 func PlaceAfter(e *stream.Entry) history.Cursor {
 	switch content := e.Event.(type) {
 	case *storedEvent:

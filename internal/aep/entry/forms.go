@@ -7,9 +7,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// The wire formats. A form combines one with a capture ceiling. Each ceiling resolves to
-// one of three levels, so an event has at most nine frames (R197), and seven more
-// for readers with a cursor.
+// The wire formats. A form is one encoding of an event: a wire format combined with a capture
+// ceiling, the highest level of detail that a reader may get. Each ceiling resolves to one of
+// three levels, so an event has at most nine frames (R197), and seven more for readers with a
+// cursor.
 const (
 	WireSocket        = iota // WebSocket text frame
 	WireChunked              // SSE, one HTTP chunk per message
@@ -19,8 +20,9 @@ const (
 	Wires
 )
 
-// The cursor frame that follows an event on a socket is asked for as
-// FormWithTrailer. It resolves to FormTrailer, which no other form uses.
+// On a socket, a reader with a cursor gets a frame with its new cursor after an event. The
+// engine asks for that frame as FormWithTrailer. Resolve maps it to FormTrailer, a number that
+// no other form uses.
 const (
 	FormWithTrailer = stream.Form(len(Ceilings) * Wires)
 	FormTrailer     = stream.Form(stream.MaxForms - 1)
@@ -57,8 +59,8 @@ func FormOf(c aep.Ceiling, wire int) stream.Form {
 	return stream.Form(wire)
 }
 
-// ShowingFleet returns a result of FormOf as it is, or, if show is set, the form whose
-// events also name their fleet (R2800).
+// ShowingFleet takes a result of FormOf. If show is set, it returns the variant of that form
+// in which each event names its fleet (R2800). Otherwise it returns f.
 func ShowingFleet(f stream.Form, show bool) stream.Form {
 	if show {
 		return f + withFleet
@@ -72,9 +74,10 @@ type logged aep.Event
 // AppendKeys implements stream.Event.
 func (l *logged) AppendKeys(dst []uint64) []uint64 { return (*aep.Event)(l).AppendKeys(dst) }
 
-// Resolve implements stream.Event. Many ceilings give the same bytes, because the relay
-// cannot redact: it sends an event as it came, or lowers it to metadata or none (R242).
-// Resolve maps them to one form, which is then encoded once.
+// Resolve implements stream.Event. It maps the forms that give the same bytes for this event
+// to a single form, which is then encoded only once. Many ceilings give the same bytes,
+// because the relay cannot redact: it either sends an event as it was received, or lowers it
+// to the capture level metadata or none (R242).
 func (l *logged) Resolve(f stream.Form) (form, base stream.Form) {
 	if f >= FormWithTrailer {
 		if f == FormWithTrailer {

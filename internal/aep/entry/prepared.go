@@ -10,9 +10,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// Prepared is an event on its way into the history, with all that can be made before its place
-// is known. Any loop can do that work, while only one goroutine applies the history. It travels
-// in history.Record.Parsed.
+// Prepared is an event that is about to be stored in the history, together with its log entry
+// and dedupe key. These are built in advance because any loop can do that work in parallel,
+// whereas a single goroutine applies the stored events. It travels in history.Record.Parsed.
 type Prepared struct {
 	event *aep.Event
 	fleet FleetKey

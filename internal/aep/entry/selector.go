@@ -20,8 +20,9 @@ func (s selector) Match(e stream.Event) bool {
 
 var _ fanout.Selector = selector{}
 
-// fleetSelector is a filter on the events of one fleet. It does not refer to a
-// grant, so grants with equal rights share groups.
+// fleetSelector is a filter on the events of one fleet. It does not refer to a grant, so
+// subscribers with different grants but equal rights can be in one fan-out group and share its
+// bytes.
 type fleetSelector struct {
 	filter    *aep.Filter
 	key       FleetKey
@@ -73,5 +74,6 @@ func SelectorIn(key FleetKey, fleet string, filter *aep.Filter) fanout.Selector 
 	return Shared(s, key)
 }
 
-// PermitOf returns a grant's filter as the limit of what a replay reveals.
+// PermitOf wraps a grant's filter for the engine, which uses it to keep a replay from
+// revealing anything about events outside the grant.
 func PermitOf(filter *aep.Filter) fanout.Permit { return selector{filter} }

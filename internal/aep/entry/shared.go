@@ -8,7 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 )
 
-// leastSharedBytes is the size from which sharing saves much more than it costs.
+// leastSharedBytes is the size from which interning a filter saves much more memory than its
+// entry in the table costs.
 const leastSharedBytes = 2 << 10
 
 // shared has a weak.Pointer[T] for each sharedKey[T] whose value is in use.
@@ -19,10 +20,10 @@ type sharedKey[T any] struct {
 	canonical string
 }
 
-// Shared returns the filter or selector that equals v and is in use already, or else v.
-// Small ones are not looked up. Values are equal if their canonical texts and their
-// scopes are. Equal subscriptions are charged once, so they must also exist once,
-// even where no group has united them. Any goroutine.
+// Shared interns a filter or selector: it returns an equal one that is already in use, or else
+// v. Values are equal if their canonical texts and their scopes are. Small values are returned
+// without a lookup. The memory budget charges equal subscriptions only once, so they must also
+// exist only once, even if their subscribers are not in the same fan-out group. Any goroutine.
 func Shared[T any, P interface {
 	*T
 	fanout.Sized

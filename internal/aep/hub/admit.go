@@ -15,29 +15,31 @@ type Check uint8
 const (
 	CheckRights Check = iota + 1
 	CheckAddressRate
-	CheckGrantRate // or its fleet's, or the fleet is held back
+	CheckGrantRate // also the fleet's rate, and the memory limit on its state
 )
 
 // Denial is why events are not admitted. The zero value admits them.
 type Denial struct {
 	Failed     Check
 	Reason     string        // for the client
-	Line       int           // index of the event that failed checkRights
+	Line       int           // index of the event that failed CheckRights
 	RetryAfter time.Duration // after a check of a rate
 }
 
 // IsRate reports whether the events would be admitted after a wait.
 func (d Denial) IsRate() bool { return d.Failed == CheckAddressRate || d.Failed == CheckGrantRate }
 
-// Admit decides whether g may send valid events to f now, all or none (R643,
-// R646, R649). It takes them from the allowance of the client's address and of
-// the grant and its fleet. The caller counts and answers a denial. Any goroutine.
+// Admit decides whether grant g may send these valid events to fleet f now. It admits all of
+// them or none (R643, R646, R649). Admitted events count against the rate limits of the
+// client's address, the grant and the fleet. After a denial, the caller counts it and answers
+// the client. Any goroutine.
 func (h *Hub) Admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, events ...*aep.Event) Denial {
 	return h.admit(g, f, client, now, events, nil)
 }
 
-// AdmitOnSocket is Admit for an event whose wait would also hold up all later messages.
-// socket is a pointer that identifies the connection.
+// AdmitOnSocket is Admit for an event from a WebSocket. If such an event has to wait, all
+// later messages of the connection wait too. socket is a pointer that identifies the
+// connection.
 func (h *Hub) AdmitOnSocket(socket any, g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, ev *aep.Event) Denial {
 	return h.admit(g, f, client, now, []*aep.Event{ev}, socket)
 }
@@ -57,11 +59,13 @@ func (h *Hub) admit(g *auth.Grant, f *Fleet, client netip.Addr, now time.Time, e
 	return h.chargeRates(g, client, now, events, socket)
 }
 
-// chargeRates takes events from every rate that limits them, or from none.
+// chargeRates counts the events against every rate limit that applies to them. If any limit
+// refuses them, it counts them against none.
 func (h *Hub) chargeRates(g *auth.Grant, client netip.Addr, now time.Time, events []*aep.Event, socket any) Denial {
 	p := auth.Publication{Address: h.Rate.Charge(client, len(events), now), Events: len(events)}
 	p.Socket = socket
-	// The first event survives a retry, even if the client halves its batch (R2423).
+	// The first event identifies the request when it is retried, even if the client halves its
+	// batch (R2423).
 	p.Source, p.ID = events[0].Session(), events[0].ID()
 	p.Urgent = true
 	for _, ev := range events {

@@ -11,26 +11,31 @@ import (
 )
 
 const (
+	// claimShards spreads the claims over enough locks that loops rarely wait for each other.
 	claimShards = 64
-	// maxProbes bounds the pings that one claim or command causes. Silent
-	// claimants leave the list, so later probes reach those behind them.
+	// maxProbes bounds the pings that one new claim or one command causes. Claimants that do
+	// not answer are removed from the session's list, so later probes reach the remaining
+	// ones.
 	maxProbes = 8
 )
 
-// Claimant is a socket that claims sessions. Any goroutine.
+// Claimant is a WebSocket that claims sessions, which means that commands for those sessions
+// are routed to it. Any goroutine.
 type Claimant struct {
 	// Immutable after construction.
 	Hello *aep.Hello
 	Conn  interface {
 		Listed() *Socket
-		// Probe pings the socket, which then clears probing if it answers.
+		// Probe pings the socket to see whether it is alive. If it answers, Probing is
+		// cleared.
 		Probe()
 		// PostCommand sends it a command. done may run on any goroutine.
 		PostCommand(frame []byte, done func(sent bool))
 	}
 
-	// Read under the lock of one of its claims, and written only while it has none. A refresh
-	// keeps the filter and the person.
+	// Grant is read under the lock of one of the socket's claims, and written only while the
+	// socket has no claim. It may be older than the socket's token, because refreshing a token
+	// cannot change the filter or the person.
 	Grant *auth.Grant
 
 	// Atomic: a probe is on its way to the loop, or unanswered.
@@ -70,8 +75,8 @@ func (c *Claims) Add(session string, k *Claimant) int {
 	return len(sh.sessions[session])
 }
 
-// startProbes marks and returns the claimants of a session that are not being
-// probed yet, leaving out one.
+// startProbes sets Probing on the claimants of a session that are not being probed yet, and
+// returns them. It skips the claimant except.
 func (c *Claims) startProbes(session string, except *Claimant) (started []*Claimant) {
 	sh := c.shard(session)
 	sh.mu.Lock()
@@ -128,8 +133,8 @@ func (c *Claims) Target(session string) (k *Claimant, count int) {
 	return nil, len(list)
 }
 
-// Each calls f for every claim until it returns false, and reports whether it
-// never did. f must not use the claims.
+// Each calls f for every claim, and stops early if f returns false. It reports whether it
+// visited them all. f runs under a lock, so it must not call methods of c.
 func (c *Claims) Each(f func(session string, k *Claimant) bool) bool {
 	for i := range c.shards {
 		if !c.shards[i].each(f) {

@@ -1,39 +1,76 @@
-// Package hub holds what a node knows of each fleet, and decides who may change it.
+// Package hub holds each fleet's state in memory, and decides who may change or read it.
 //
-// A [Fleet] has the session buffers, the summaries, the totals of usage, the claims, and the
-// latest ids from OpenTelemetry. The package owns:
+// # The problem
 //
-//   - admit.go, rights.go: whether a grant may send an event, and what it may claim,
-//     reach and list.
-//   - owners.go: whose a session is, and the name that its events carry.
-//   - holders.go: who alone may use an exclusive session, also after its deletion.
-//   - view.go: what a grant may read.
-//   - insert.go: all that an event or a deletion changes in memory. Events that the
-//     buffers lose to a limit or a reused id are counted and logged (retention.go).
-//   - claims.go: which sockets claim a session, each as a [Claimant].
-//   - sockets.go: which sockets have finished hello.
+// One relay serves many fleets (tenants), which must not see or disturb each other. Within a
+// fleet, a grant (what a token may do) can be limited to some agents or to one person's
+// sessions. Publishers write their events' attributes themselves, so the relay cannot trust
+// what an event says about who sent it. And each event changes several structures at once,
+// which concurrent readers must find consistent.
 //
-// It knows no loop. It uses the history's types, but neither reads nor writes it: package store
-// decides when an event is inserted, and package derived saves and loads the summaries, the
-// totals and the ids.
+// # How it works
 //
-// Thread rule: any goroutine. A session's buffer may be read under a claim's lock, never
-// the reverse.
+//	Hub --+-- the engine's log, which all fleets share
+//	      +-- a Fleet for each name --+-- Buffers    each session's latest events, for replay
+//	                                  +-- Summaries  each session's state and open questions
+//	                                  +-- Usage      totals of tokens and cost
+//	                                  +-- Claims     which sockets get a session's commands
+//	                                  +-- Sockets    the WebSockets that have said hello
+//	                                  +-- IDs        the latest ids from OpenTelemetry
 //
-// Invariants:
+// An event passes through the hub twice, before and after package store has stored it:
 //
-//   - HUB-1: a summary has an event before the live window does. So a list with a cursor has
-//     all that precedes the cursor.
-//   - HUB-2: an event enters its session's buffer and the live window in one step. So one
-//     position divides replay from live, with no gap and no repeat (CORE-2).
-//   - HUB-3: an event adds to the totals only what its summary says, in the same Insert. A save
-//     comes between two batches, so it never finds a summary ahead of the totals (USAGE-1).
+//	Admit, for all events of a request (admit.go):
+//		may the grant publish each event into its session? (rights.go, owners.go)
+//		may the fleet's state still grow? (growth.go)
+//		do the rate limits of the address, the grant and the fleet allow them?
+//	Stamp: write the session's owner into each event (owners.go)
+//
+//	Insert, for each stored event (insert.go):
+//		add it to its session's summary, and its usage to the totals
+//		append it to its session's buffer and to the log, in one step
+//
+// Reading needs no check for each event, because the grant's fleet and filter become part of
+// the subscription (view.go).
+//
+// # Who may use a session
+//
+// A session's first event decides. In a fleet with owners, the session belongs to the person
+// whose grant began it (owners.go). An exclusive session also has a holder, the only publisher
+// that may use it, even after the session is deleted (holders.go). The same rules say which
+// sockets may claim a session, each as a [Claimant], and who may command or list them
+// (rights.go, claims.go).
+//
+// # When memory is short
+//
+// [Hub.FitMemory] takes from the fleets that use most. It drops what the relay can do without
+// (tables.go, trim.go), and makes publishers wait where nothing can be dropped (state.go,
+// growth.go). Events that the buffers lose to a limit or to a reused id are counted and logged
+// (retention.go).
+//
+// # Invariants
+//
+//   - HUB-1: an event is in its summary before it is in the log. So a list of sessions that
+//     comes with a cursor reflects every event before that cursor.
+//   - HUB-2: an event enters its session's buffer and the log in one step. So one position
+//     divides replay from live delivery, with no gap and no repeat (CORE-2).
+//   - HUB-3: an event adds to the totals only the usage that its summary reports as new, in
+//     the same call of Insert. Checkpoints are saved between two batches of events, so they
+//     never find a summary that is ahead of the totals (USAGE-1).
 //   - HUB-4: a request is admitted whole or not at all. Rights are checked before rates, so a
-//     request without the right uses up no allowance.
-//   - HUB-5: a deletion removes a session from the buffers, the summaries, the ids and the live
-//     window. The totals keep its usage.
-//   - HUB-6: a Fleet lasts until it is erased, also across a reset. A pointer to an erased one
-//     stays safe to use, and never reaches the next fleet of that name (erase.go).
+//     forbidden request does not count against the rate limits.
+//   - HUB-5: a deletion removes a session from the buffers, the summaries, the ids and the
+//     log. The totals keep its usage.
+//   - HUB-6: a Fleet lasts until it is erased, even across a reset of the history. A pointer to
+//     an erased Fleet stays safe to use, and never reaches a later fleet of the same name
+//     (erase.go).
+//
+// Any goroutine may use the hub. A session's buffer may be read under a claim's lock, never the
+// reverse.
+//
+// The package knows no event loop. It uses the history's types, but neither reads nor writes
+// the history: package store decides when an event is inserted, and package derived saves and
+// loads the summaries, the totals and the ids.
 //
 // The contracts are docs/protocols/access.md and trust.md.
 package hub

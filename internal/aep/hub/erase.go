@@ -16,9 +16,10 @@ type Erasure struct {
 	Fleet *Fleet // the one that has left the hub, or nil if it had none
 }
 
-// OnErase has hook called, off the loops, for each erasure that this process learns of. A start
-// learns of the earlier ones again, so whatever is stored must go only if it precedes At.
-// Ingest waits for the hook.
+// OnErase registers a hook that is called, off the loops, for each erasure of a fleet that
+// this process learns of. Recovery reports earlier erasures again, and the name may have been
+// reused since. So the hook must delete only data that is older than Erasure.At. Ingest waits
+// for the hook.
 func (h *Hub) OnErase(hook func(Erasure)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -39,12 +40,12 @@ func (h *Hub) ErasedCount() int {
 	return len(h.erasedAt)
 }
 
-// Erased reports whether the fleet has left the hub. Its name may be another's by now.
+// Erased reports whether the fleet has been erased. Its name may belong to a new fleet by now.
 func (f *Fleet) Erased() bool { return f.erased.Load() }
 
-// EraseFleet removes all that the hub has of a fleet, and frees its place (R3541). If the fleet
-// exists, it calls disconnect, after which nothing may insert into it. It reads the whole live
-// window, so call it off the loops.
+// EraseFleet removes everything that the hub has of a fleet, which then no longer counts
+// towards max_fleets (R3541). If the fleet exists, it calls disconnect, after which nothing
+// may insert into the fleet. It scans the whole in-memory log, so do not call it on a loop.
 func (h *Hub) EraseFleet(name string, at time.Time, disconnect func(*Fleet)) {
 	if name == auth.DefaultFleet {
 		return
@@ -69,12 +70,13 @@ func (h *Hub) EraseFleet(name string, at time.Time, disconnect func(*Fleet)) {
 	h.Auth.NoteErasure(name, at) // last, because a withheld fleet is served from here on
 }
 
-// FirstStored returns when the earliest event that the fleet has taken in was stored, in Unix
-// milliseconds, or 0. It knows nothing of what a checkpoint has brought.
+// FirstStored returns the storage time of the oldest event that this process has inserted into
+// the fleet, in Unix milliseconds, or 0. State that was loaded from a checkpoint does not
+// count.
 func (f *Fleet) FirstStored() int64 { return f.firstStored.Load() }
 
-// NoteStored precedes a run of events that were stored at a time. It reports whether they are
-// the earliest so far.
+// NoteStored must be called before inserting events that were stored at the time millis. It
+// reports whether they are the fleet's oldest events so far.
 func (f *Fleet) NoteStored(millis int64) bool {
 	for {
 		first := f.firstStored.Load()

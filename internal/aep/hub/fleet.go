@@ -26,7 +26,7 @@ type Fleet struct {
 	auth      *auth.Auth
 
 	Claims  Claims
-	Holds   Claims // the claims of holders on their sessions, also suspended ones; locked under Claims
+	Holds   Claims // holders' claims on their exclusive sessions, even if suspended; lock Claims first
 	Sockets Registry
 	opening opening
 	IDs     ReportedIDs
@@ -37,12 +37,12 @@ type Fleet struct {
 	Streams       atomic.Int64  // live SSE streams
 	Subscriptions atomic.Int64  // of WebSockets
 	Open          atomic.Int64  // WebSockets
-	conflictAt    atomic.Uint64 // a stream.Pos; no later event was left out of the buffers for its id
+	conflictAt    atomic.Uint64 // a stream.Pos: the last event that was not buffered because it reused an id
 	placed        atomic.Bool   // it counts towards max_fleets
 	erased        atomic.Bool
 	firstStored   atomic.Int64 // see FirstStored
 
-	// How far its state may still grow; see holdLargest.
+	// Limits on the growth of the fleet's state under a memory limit; see holdLargest.
 	totalsBound, summariesBound stateBound
 	maxGrowthBytes              atomic.Int64 // by one batch; 0 while there is room
 	sparedBytes                 int64        // of buffers that trimSessions had to leave; owned by FitMemory
@@ -63,8 +63,8 @@ func (h *Hub) Find(name string) *Fleet {
 	return f
 }
 
-// addLocked lists the fleet before publishers can find it, so that a reader of
-// all fleets misses none that has events.
+// addLocked creates a fleet. It adds the fleet to the list of all fleets before publishers can
+// find it by name, so that a reader of all fleets misses none that has events.
 func (h *Hub) addLocked(name string, buffers *session.Buffers) *Fleet {
 	f := &Fleet{Name: name, Key: entry.NewFleetKey(h.added, name), Buffers: buffers, auth: h.Auth}
 	f.Kept, f.Claimed = Allowance{h.kept.Account(name)}, Allowance{h.claimed.Account(name)}
@@ -111,7 +111,8 @@ func (h *Hub) Fleet(name string) (*Fleet, error) {
 	return f, nil
 }
 
-// TakePlace makes the fleet count towards max_fleets from now on, even beyond it.
+// TakePlace makes the fleet count towards max_fleets from now on, even if that limit is
+// already reached.
 func (f *Fleet) TakePlace() {
 	if !f.placed.Load() { // loops read this cache line
 		f.auth.CountFleet(f.Name)
@@ -119,8 +120,9 @@ func (f *Fleet) TakePlace() {
 	}
 }
 
-// StoredFleet is Fleet without the limit, for a fleet that the history or another node
-// knows. It takes no place, because the history also names fleets that are long gone.
+// StoredFleet returns the named fleet, creating it if necessary, for a name that comes from
+// the history or from another node. Unlike Fleet, it ignores max_fleets, and the fleet does
+// not count towards that limit, because the history also names fleets that are long gone.
 func (h *Hub) StoredFleet(name string) *Fleet {
 	if f := h.Find(name); f != nil {
 		return f
@@ -133,8 +135,9 @@ func (h *Hub) StoredFleet(name string) *Fleet {
 	return h.addLocked(name, h.buffersFor(name))
 }
 
-// placesTaken returns how many places a new fleet cannot have. The fleets that
-// the access file names keep theirs, so that signed tokens cannot crowd them out.
+// placesTaken returns how many of the max_fleets slots are unavailable to a new fleet of that
+// name. Slots are reserved for the fleets that the access file names, so that fleets created
+// by signed tokens cannot use them up.
 func (h *Hub) placesTaken(name string) int {
 	taken := h.Auth.NamedFleets()
 	if taken[name] {
@@ -161,7 +164,9 @@ func (h *Hub) boundsOf(name string) session.Config {
 	limits, cfg := h.Auth.FleetLimits(name), h.Buffers.Config()
 	cfg.EventsPerSession = cmp.Or(limits.BufferEvents, cfg.EventsPerSession)
 	cfg.Sessions = cmp.Or(limits.MaxSessions, cfg.Sessions)
-	// A memory limit does not divide each fleet's part again: they share what fits (R2793).
+	// Derive the default from the size that was wanted before the memory limit lowered it. The
+	// limit applies to all fleets' buffers together, so it must not also shrink each fleet's
+	// own part (R2793).
 	byDefault := min(auth.DefaultBufferBytes(name, cmp.Or(h.WantedBufferBytes, cfg.Bytes)), cfg.Bytes)
 	cfg.Bytes = cmp.Or(limits.BufferBytes, byDefault)
 	return cfg

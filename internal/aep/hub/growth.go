@@ -12,38 +12,43 @@ import (
 )
 
 const (
-	// growthBytes estimates a new summary, or a new line of totals with its receipt.
+	// growthBytes estimates the memory of a new summary, or of a new line of usage totals
+	// together with its receipt (the record of what was counted for one session).
 	growthBytes = 640
-	// fullRetry is when a fleet that is held back should try again.
+	// fullRetry is how long a client should wait before it retries events that were refused
+	// because its fleet's state is too large.
 	fullRetry = 5 * time.Second
 )
 
-// What ends a hold, besides a higher limit.
+// What the operator can do to let a fleet's state grow again, besides raising the memory
+// limit.
 const (
 	totalsRemedy    = "lower " + usage.EnvDays + ", which deletes the older totals"
 	summariesRemedy = "close the fleet's questions or delete its sessions"
 )
 
-// How much a stateBound holds back (R3026).
+// The stages of a stateBound, which say what events must wait (R3026).
 const (
 	holdNothing  = iota
-	holdNew      // what is sure to add to the state, unless it is urgent
-	holdOrdinary // what may add to it, unless it is urgent
-	holdAll      // what may add to it
+	holdNew      // events that certainly add to the state, unless they are urgent
+	holdOrdinary // events that may add to it, unless they are urgent
+	holdAll      // all events that may add to it
 )
 
-// stateBound limits a fleet's totals, or its summaries.
+// stateBound limits the memory of a fleet's usage totals, or of its summaries.
 //
-// Whether an event adds to them depends on the events before it, which may not be stored yet.
-// So a fleet that is held back gets a margin, and the bound measures how much of that is used.
-// Events that add nothing use none, and keep passing.
+// Admission cannot know exactly whether an event adds to that memory, because it depends on
+// earlier events that may not be stored yet. So a fleet that has reached its limit gets an
+// extra margin, and the more of the margin it uses, the more kinds of events must wait. Events
+// that add nothing use none of the margin, and so keep being admitted.
 type stateBound struct {
 	stage     atomic.Int32
 	fullBytes int64 // the size at which the hold began; owned by FitMemory
 }
 
-// update reports whether the fleet is held back. most is both what a fleet may have and its
-// margin, or 0 while there is room.
+// update sets the stage from the current size, and reports whether the fleet is over its
+// limit. most is both that limit and the size of the extra margin. It is 0 while the relay has
+// enough memory.
 func (b *stateBound) update(bytes, most int64) (held bool) {
 	if most == 0 || bytes <= most {
 		b.stage.Store(holdNothing)
@@ -76,8 +81,9 @@ func (b *stateBound) holds(events []*aep.Event, urgent bool, adds, mayAdd func(*
 	return false
 }
 
-// checkState makes events wait if they add to state that may grow no further. They are urgent
-// if a question or a command could wait with them, as it always could on a socket.
+// checkState tells a publisher to wait if its events would add to state that has reached its
+// memory limit. The events count as urgent if a question or a command would have to wait with
+// them. On a socket that is always possible, because later messages wait too.
 func (f *Fleet) checkState(events []*aep.Event, onSocket bool) Denial {
 	most := f.maxGrowthBytes.Load()
 	if most == 0 {
@@ -114,7 +120,9 @@ func (f *Fleet) addsOwner(ev *aep.Event) bool {
 	return ev.Class() == aep.ClassOrdinary && f.HasOwners() && !f.Knows(ev.Session())
 }
 
-// mayGrowSummaries is false for what a session needs to obey a command, close a question and end.
+// mayGrowSummaries reports whether an event could make the fleet's summaries larger. It is
+// false for the events with which a known session acknowledges a command, closes a question or
+// ends, so that those are never blocked.
 func (f *Fleet) mayGrowSummaries(ev *aep.Event) bool {
 	if ev.Class() != aep.ClassOrdinary {
 		return false

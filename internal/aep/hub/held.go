@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Held is something scarce for which a fleet has waited, was trimmed or was refused,
-// because it used most of it (R1800).
+// Held names a resource that fleets share. A fleet is "held" for a resource when it has to
+// wait, loses data or is refused because it is the one that uses most of it (R1800).
 type Held uint8
 
 // What fleets share.
@@ -28,8 +28,10 @@ var heldNames = [heldKinds]string{"events", "exports", "queries", "rows", "histo
 // String returns the label of a metric.
 func (h Held) String() string { return heldNames[h] }
 
-// pauseMillis returns the pause that ends a run of holds. A fleet that sends too much waits
-// again at once, unlike one that sends a burst each second. Refusals and trims are further apart.
+// pauseMillis returns how long a fleet must go without being held before a period of being
+// held counts as over. For waits it is short: a fleet that sends too much waits again at once,
+// unlike one that sends a burst each second. Refusals and trims come further apart, so they
+// get longer.
 func (h Held) pauseMillis() int64 {
 	switch h {
 	case HeldForHistory, HeldForBodies, HeldForFilters, HeldForTables, HeldForState:
@@ -38,8 +40,9 @@ func (h Held) pauseMillis() int64 {
 	return 500
 }
 
-// heldCounts has a fleet's counts, and the Unix milliseconds of the latest of each, and of
-// the first of that run.
+// heldCounts records for each resource how often a fleet was held (times), when that last
+// happened (millis), and when the current period of being held began (runMillis). Both times
+// are in Unix milliseconds.
 type heldCounts [heldKinds]struct{ times, millis, runMillis atomic.Int64 }
 
 // NoteHeld counts one wait, trim or refusal of the fleet. Any goroutine.
@@ -71,7 +74,7 @@ type Hold struct {
 	Duration time.Duration
 }
 
-// Holds lists all that any fleet was ever held for.
+// Holds lists each fleet and resource for which the fleet has ever been held.
 func (h *Hub) Holds() (holds []Hold) {
 	for _, f := range h.All() {
 		for why := range heldKinds {

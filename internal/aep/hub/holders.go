@@ -7,7 +7,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// holderRefusal returns why the exclusive use of a session keeps g from publishing ev, or "" (R2521).
+// holderRefusal returns why g may not publish ev under the rules for exclusive sessions, or ""
+// (R2521). An exclusive session accepts events only from its holder: the grant or subject that
+// began it.
 func holderRefusal(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 	switch {
 	case !g.ActsAsHolder(t.Holder):
@@ -18,15 +20,18 @@ func holderRefusal(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 	return ""
 }
 
-// insistsOnHolding reports whether ev may join a session that exists only if g holds it.
-// Otherwise, whoever takes the name first after a restart would share the session unnoticed.
-// A session from before the setting, or from a relay of 1.1.0, could not have a holder.
+// insistsOnHolding reports whether ev demands exclusive use of its existing session, so that
+// it must be refused unless g is the holder. Without this, somebody who used the session's
+// name first after a restart would share the session unnoticed. Sessions that began before
+// owners were turned on, or on a relay of 1.1.0, are exempt, because they could not have a
+// holder.
 func insistsOnHolding(g *auth.Grant, ev *aep.Event, t summary.Ownership) bool {
 	return t.Stamp == history.StampedHolder && !g.IsPlain() && ev.IsExclusive()
 }
 
-// holderFor returns the holder whom an ordinary event of g names. If somebody else has begun
-// the session since admission, that is not the session's, which makes the event a stray (R2522).
+// holderFor returns the holder to write into an ordinary event from g. If somebody else has
+// begun the session since the event was admitted, the result differs from the session's
+// holder. The event is then stored as a non-owner event, which changes no summary (R2522).
 func holderFor(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 	switch {
 	case t.Holder != "" && g.ActsAsHolder(t.Holder):
@@ -37,8 +42,8 @@ func holderFor(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 	return ""
 }
 
-// connectedHolder returns the holder of a session that has lost its summary, if its socket
-// is still on this node, or "" (R2523).
+// connectedHolder returns the holder of an exclusive session whose summary is gone, provided
+// that the holder's socket is still connected to this node. Otherwise it returns "" (R2523).
 func (f *Fleet) connectedHolder(session string) (holder string) {
 	f.Holds.EachOf(session, func(k *Claimant) bool {
 		holder = k.Grant.Holder()
@@ -47,8 +52,10 @@ func (f *Fleet) connectedHolder(session string) (holder string) {
 	return holder
 }
 
-// hasLostHold reports whether k has held a session that somebody else has since begun anew,
-// as on another node. What people see there is not k's alone, so k must get no answer (R2523).
+// hasLostHold reports whether k was the holder of a session that somebody else has since begun
+// again under the same name, for example on another node. The questions that people see in
+// that session may now come from the other publisher, so their answers must not go to k
+// (R2523).
 func (f *Fleet) hasLostHold(k *Claimant, session string, t summary.Ownership) bool {
 	return t.Exists && t.Holder != k.Grant.Holder() && f.Holds.Has(session, k)
 }

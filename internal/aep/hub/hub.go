@@ -24,13 +24,13 @@ type Config struct {
 	Rate    *limit.Rate      // ingest limit per client address, or nil
 	Buffers *session.Buffers // of the default fleet; other fleets inherit its bounds
 	Started time.Time
-	// KeptBytes is the size of the budget for subscriptions, and of that for claims;
-	// 0 for DefaultKeptBytes.
+	// KeptBytes is the size of each of two memory budgets, one for subscriptions and one for
+	// claims. 0 means DefaultKeptBytes.
 	KeptBytes int64
 	// Memory lowers the budgets. Its zero value lowers none.
 	Memory memory.Plan
-	// WantedBufferBytes, unless 0, is the size of Buffers before Memory lowered it.
-	// OwnBufferBytes reports whether the operator has set that size.
+	// WantedBufferBytes, unless it is 0, is the size that Buffers would have had without the
+	// memory limit. OwnBufferBytes reports whether the operator has set that size explicitly.
 	WantedBufferBytes int64
 	OwnBufferBytes    bool
 	UsageDays         int // for how many days totals are kept
@@ -43,7 +43,8 @@ type Hub struct {
 	Summaries     *summary.Set
 	Usage         *usage.NodeTotals
 	kept, claimed *share.Budget
-	// OnBegin, if it is set before serving, is told of each session that begins in a fleet with owners.
+	// OnBegin, if not nil, is called for each session that begins in a fleet with owners. Set
+	// it before serving.
 	OnBegin func(f *Fleet, session string)
 
 	mu     sync.Mutex // held while a fleet is added or removed

@@ -14,35 +14,39 @@ import (
 )
 
 const (
-	// minReportedIDs is how many of its latest ids a fleet is sure to remember. Each has two
-	// keys, which take about 6 MB in all.
+	// minReportedIDs is how many of its latest OpenTelemetry ids a fleet remembers at least,
+	// unless memory is short. With two keys for each id, they take about 6 MB.
 	minReportedIDs = 1 << 16
-	// They are dropped, and saved, in runs of runIDs.
+	// The ids are dropped from memory, and saved in checkpoints, in runs of runIDs keys.
 	runIDs  = 1 << 12
 	maxRuns = 2*minReportedIDs/runIDs + 1
-	// keyBytes is a key in its run and in the map.
+	// keyBytes estimates the memory of one key, which is both in its run and in the map.
 	keyBytes = 48
 )
 
-// ReportedIDs remembers the latest events of a fleet's sessions that come from
-// OpenTelemetry, whether or not a buffer still has them (R1227). Ingest fills it, so it
-// has other nodes' events and those that are read back. Any goroutine.
+// ReportedIDs remembers the ids of a fleet's latest events from OpenTelemetry, so that a
+// retried export is recognized even if no session buffer has its events any more (R1227). It
+// is filled when events are inserted, so it also has other nodes' events and those that
+// recovery reads. Any goroutine.
 type ReportedIDs struct {
 	mu sync.Mutex // nothing is locked under it
-	// Guarded by mu. Each key has the clock of its addition. A session's deletion is the
-	// key with the empty id, which outlasts the ids that it cancels. An id's second key has
-	// the empty session.
+	// Guarded by mu. clocks maps each key, a hash of a session and an id, to the value of
+	// clock when it was added. Deleting a session adds a key with that session and an empty
+	// id. This tombstone is newer than the ids that it cancels, so it is dropped after them.
+	// Each id also gets a second key with an empty session, which finds the id in any session.
 	clocks map[uint64]uint64
 	clock  uint64              // the number of additions
-	runs   map[uint64][]uint64 // their keys; the run of one is clock / runIDs
-	// trimmed is the clock up to which trimTo has forgotten. It may lie within a run.
+	runs   map[uint64][]uint64 // the added keys, by run: clock / runIDs
+	// trimmed is the value of clock up to which trimTo has dropped the keys. It may be in the
+	// middle of a run.
 	trimmed uint64
 	// unsaved has the runs that have changed since they were saved; nil without checkpoints.
 	unsaved map[uint64]struct{}
 }
 
-// reportedKey is stored, so it has no random seed. A publisher that could aim a collision
-// could as well use the id.
+// reportedKey hashes a session and an id. The result is saved in checkpoints, so the hash has
+// no random seed. That is safe: a publisher who could construct a collision with an id could
+// just as well send that id.
 func reportedKey(session, id string) uint64 {
 	return xxhash.Sum64String(session) ^ bits.RotateLeft64(xxhash.Sum64String(id), 1)
 }
@@ -93,7 +97,8 @@ func (t *ReportedIDs) bytes() (n int64) {
 	return n
 }
 
-// trimTo forgets all but the latest ids. The clock goes on as on the other nodes.
+// trimTo forgets the oldest ids until the rest take at most that many bytes. It does not
+// change the clock, which so stays equal to that of the other nodes.
 func (t *ReportedIDs) trimTo(bytes int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -170,7 +175,8 @@ func (t *ReportedIDs) Clock() uint64 {
 	return t.clock
 }
 
-// Cut returns the runs to save, and from now on notes those that change.
+// Cut begins a checkpoint. It returns the numbers of the runs that need saving, or of all runs
+// if whole is set. From then on, the table tracks which runs change.
 func (t *ReportedIDs) Cut(whole bool) []uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -183,12 +189,14 @@ func (t *ReportedIDs) Cut(whole bool) []uint64 {
 	return slices.Collect(maps.Keys(t.unsaved))
 }
 
-// Item returns a run without its key, and without Data if it is dropped.
+// Item returns a run as an item of a checkpoint. The caller sets the item's key. Data is nil
+// if the run has been dropped.
 func (t *ReportedIDs) Item(run uint64) (it history.Item) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if keys := t.runs[run]; keys != nil {
-		// A key's place gives its clock, so zeros stand in for the trimmed ones.
+		// Load derives each key's clock from its index in the run, so zeros stand in for the
+		// trimmed keys.
 		keys = append(make([]uint64, t.trimmedOfLocked(run)), keys...)
 		it.At.Index = uint32(len(keys))
 		it.Data = fields.Write(history.CheckpointVersion, func(c *fields.Codec) { fields.List(c, &keys, (*fields.Codec).Hash) })

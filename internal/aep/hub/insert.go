@@ -10,10 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// Insert appends a new entry of fleet f to the log and, if it is an ordinary event,
-// atomically to its session's buffer (R141 to R144). key is its entry.DedupeKey, and
-// millis when it was stored. stamp says under which setting it was admitted. The caller
-// has made room in the log. Any goroutine.
+// Insert appends a new entry of fleet f to the log and, if it is an ordinary event, atomically
+// to its session's buffer (R141 to R144). key is the event's entry.DedupeKey, and millis is
+// when it was stored. stamp says whether the relay wrote the owner and holder into the event
+// when it was admitted. The caller has reserved room in the log. Any goroutine.
 func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, stamp history.Stamp) {
 	ev := entry.EventOf(e)
 	switch ev.Class() {
@@ -33,17 +33,18 @@ func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, s
 	}
 }
 
-// summarize adds a new entry to its session's summary. It precedes the entry's
-// append, so the summaries have all that is before a cursor, and a deletion that
-// removes the entry from its buffer finds it here too.
+// summarize adds a new entry to its session's summary. It must run before the entry is
+// appended, for two reasons. The summaries then include every event before any cursor that a
+// client can get. And a concurrent deletion that removes the entry from its buffer also
+// removes it from the summary.
 func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, stamp history.Stamp) summary.Added {
 	w := summary.Write{
 		Event:  ev,
 		Stored: summary.PlaceOf(entry.PlaceAfter(e)),
 		Pos:    h.Events.Next(),
 		Millis: millis,
-		// The relay numbers OpenTelemetry's events itself, so a resent one has a new
-		// position. Only its id shows that it has counted already.
+		// The relay assigns sequence numbers to events from OpenTelemetry itself, so a resent
+		// one gets a new number. Only its id shows that it has been counted already.
 		KnownID: summary.OriginOf(e.Session).CountsByID() && f.HoldsReported(e.Session, ev.Source(), ev.ID()),
 		Stamp:   stamp,
 	}
@@ -57,8 +58,8 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, 
 	}
 	switch ev.Type() {
 	case "attention.requested", "run.finished", "run.failed":
-		// These may wake a person's phone. A resend must not do so again, and neither must a
-		// second event under the id of an open question.
+		// These events may send a push notification. A resent event must not send another, and
+		// neither must a second event with the id of an open question.
 		if tell := h.OnNews.Load(); tell != nil && added.IsNew && !added.WasOpen {
 			(*tell)(f, ev, millis)
 		}
@@ -66,20 +67,23 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, 
 	return added
 }
 
-// Spend makes an event's changes to the totals of usage.
+// Spend adds an event's token usage and cost, as its summary has worked them out, to the
+// fleet's totals.
 func (f *Fleet) Spend(w summary.Write, added summary.Added) {
 	if added.Usage != nil {
 		f.Usage.Add(usage.TimedPlace{Batch: w.Stored.Batch, Index: w.Stored.Index, Millis: w.Millis}, added.Usage)
 	}
 }
 
-// NewsFunc is told of a new question, or of a run that has finished or failed, once the
-// summary has it. millis is when it was stored. It runs on loops, so it must not block.
+// NewsFunc is called for each new question, and each run that has finished or failed, once the
+// session's summary has the event. It drives push notifications. millis is when the event was
+// stored. It can run on a loop, so it must not block.
 type NewsFunc func(f *Fleet, ev *aep.Event, millis int64)
 
-// DropSession removes a session from f's buffers and summaries and from the live
-// window, the copies of its commands included. It reads the whole window, so call
-// it off the loops. marker is the deletion's place in the history, or zero without one.
+// DropSession removes a session from f's buffers and summaries and from the in-memory log,
+// including the audit copies of its commands. It scans the whole log, so do not call it on a
+// loop. marker is the position of the deletion marker in the history, or zero without a
+// history.
 func (h *Hub) DropSession(f *Fleet, name string, marker summary.Place) {
 	before := f.Buffers.Delete(name)
 	f.Summaries.Delete(name, marker)

@@ -8,12 +8,14 @@ import (
 	"github.com/sluice-relay/sluice/engine/share"
 )
 
-// DefaultKeptBytes has room for about 15,000 different filters of 150 values each.
-// Ordinary connections need none of it.
+// DefaultKeptBytes is the default memory budget for subscriptions. It has room for about
+// 15,000 different filters of 150 values each. Connections with small subscriptions are not
+// charged to it.
 const DefaultKeptBytes = 512 << 20
 
-// Divide shares a budget among the fleets, whose names are its holders, unless there
-// can be only one (R1831). Call it before serving.
+// Divide makes the fleets share a memory budget fairly, each through an account under its
+// name. If the relay can have only one fleet, that fleet may use the whole budget (R1831).
+// Call it before serving.
 func (h *Hub) Divide(b *share.Budget, why Held) {
 	b.Undivided = h.Auth.HasOneFleet
 	b.OnRefusal = func(holder string) {
@@ -29,17 +31,19 @@ func (h *Hub) newKeptBudget() *share.Budget {
 	return b
 }
 
-// KeptReason is what to tell a client that Fleet.Kept does not admit.
+// KeptReason is the message for a client whose subscription is refused because its fleet has
+// used up Fleet.Kept.
 func (h *Hub) KeptReason() string {
 	return fmt.Sprintf("this fleet's filters and subscriptions have used its share of %d bytes (fixed limit); "+
 		"close unused connections, or use a smaller filter", h.kept.LimitBytes())
 }
 
-// Allowance is a fleet's account for what its connections keep. Up to
-// fanout.OrdinaryBytes of a connection are neither counted nor refused. Any goroutine.
+// Allowance is a fleet's account in a budget for the memory that its connections keep. The
+// first fanout.OrdinaryBytes of each connection are free: they are neither counted nor
+// refused. Any goroutine.
 type Allowance struct{ *share.Account }
 
-// Admits reports whether a connection may come to keep that many bytes.
+// Admits reports whether a connection's memory may grow to that many bytes.
 func (a Allowance) Admits(bytes int64) bool { return bytes <= fanout.OrdinaryBytes || a.Admit() }
 
 // Resize records that what a connection keeps has changed in size.

@@ -6,9 +6,9 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-// opening holds the first event of each session that is on its way through the
-// journal, so that the session has an owner (R644) before it has a buffer. The
-// journal's budget bounds it. Any goroutine.
+// opening remembers the first event of each new session while that event waits to be stored.
+// The first event decides whose the session is (R644), and admission must know that before the
+// session has a buffer. The journal's budget bounds its size. Any goroutine.
 type opening struct {
 	mu       sync.Mutex
 	sessions map[string]openingSession
@@ -19,7 +19,8 @@ type openingSession struct {
 	holds int
 }
 
-// BeginSessions notes the sessions that events begin, and returns them for EndOpening.
+// BeginSessions records the first event of each session in events that has no buffered event
+// yet. It returns those sessions, which the caller must pass to EndOpening.
 func (f *Fleet) BeginSessions(events []*aep.Event) (opened []string) {
 	var last string
 	for _, ev := range events {
@@ -60,7 +61,7 @@ func (f *Fleet) EndOpening(names []string) {
 			delete(o.sessions, name)
 		}
 		if len(o.sessions) == 0 {
-			o.sessions = nil // or each fleet keeps the room of its largest request
+			o.sessions = nil // a map never shrinks, so drop it
 		}
 		o.mu.Unlock()
 	}

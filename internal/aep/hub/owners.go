@@ -35,7 +35,8 @@ func (f *Fleet) OwnershipOf(session string) summary.Ownership {
 	return t
 }
 
-// lookupOwnership also knows the sessions whose first event waits for the history.
+// lookupOwnership returns a session's ownership from its summary or, if its first event is
+// still waiting to be stored, from that event.
 func (f *Fleet) lookupOwnership(name string) summary.Ownership {
 	if t := f.Summaries.Ownership(name); t.Exists {
 		return t
@@ -63,9 +64,11 @@ func (f *Fleet) ownerRefusal(g *auth.Grant, ev *aep.Event) string {
 	return holderRefusal(g, ev, t)
 }
 
-// Stamp returns the event as the fleet stores it: with its session's owner and holder, and
-// with no others (R1711, R2520). It may scan with sc. Call it after admission; an earlier call
-// only saves that one work.
+// Stamp returns the event as the fleet stores it. In a fleet with owners, the relay writes the
+// session's owner and holder into the event, and removes any that the publisher wrote (R1711,
+// R2520). It may overwrite sc's state. It must be called after admission, when the owner is
+// settled. An additional earlier call is only an optimization, which leaves the later one less
+// to do.
 func (f *Fleet) Stamp(sc *aep.Scanner, g *auth.Grant, ev *aep.Event) *aep.Event {
 	events := [...]*aep.Event{ev}
 	f.StampAll(sc, g, events[:])
@@ -96,23 +99,25 @@ func (f *Fleet) StampAll(sc *aep.Scanner, g *auth.Grant, events []*aep.Event) {
 	}
 }
 
-// ownerFor returns the owner whom an ordinary event of g names.
+// ownerFor returns the owner to write into an ordinary event from g.
 func ownerFor(g *auth.Grant, t summary.Ownership) string {
 	decided := t.Exists || t.Owner != ""
-	// A session that somebody else has taken since admission must not lend its owner's name.
+	// If somebody else has begun the session since this event was admitted, the event must not
+	// carry that person's name.
 	if !decided || !g.ActsAs(t.Owner) {
 		return g.OwnerOfNew()
 	}
 	return t.Owner
 }
 
-// EachClaimOn calls visit for the claims on a session that count, until it returns false.
-// visit must not use the claims.
+// EachClaimOn calls visit for each valid claim on a session (see claimCounts), until visit
+// returns false. visit runs under the claims' lock, so it must not call methods of f.Claims.
 func (f *Fleet) EachClaimOn(session string, visit func(*Claimant) bool) {
 	f.EachClaimUnder(f.OwnershipOf(session), session, visit)
 }
 
-// EachClaimUnder is EachClaimOn for a caller that has the session's ownership, and relies on it.
+// EachClaimUnder is EachClaimOn for a caller that has already looked up the session's
+// ownership, and needs the claims to be judged by that same value.
 func (f *Fleet) EachClaimUnder(t summary.Ownership, session string, visit func(*Claimant) bool) {
 	f.Claims.EachOf(session, func(k *Claimant) bool { return !f.claimCounts(k, session, t) || visit(k) })
 }
@@ -123,10 +128,11 @@ func (f *Fleet) claimCounts(k *Claimant, session string, t summary.Ownership) bo
 	return actsFor(k.Grant, t) && !f.hasLostHold(k, session, t)
 }
 
-// OwnerBehind returns the person for whom the sender of a command to k must answer, or "".
-// A session may have lost its owner to a deletion, a restore or a restart, while that
-// person's agent still waits. So an adapter's claim stands in for the owner (R2525). The
-// caller holds the claim's lock.
+// OwnerBehind returns the person on whose behalf a sender must be allowed to answer in order
+// to send a command to k, or "". That is normally the session's owner. But a deletion, a
+// restore or a restart can make the relay forget the owner while that person's agent is still
+// waiting for an answer. The person behind the claimant's grant then counts as the owner
+// (R2525). The caller holds the claim's lock.
 func (f *Fleet) OwnerBehind(k *Claimant, t summary.Ownership) string {
 	precedesSetting := t.Exists && t.Stamp == history.Unstamped
 	if t.Owner != "" || precedesSetting || !f.HasOwners() {

@@ -9,12 +9,13 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
-// maxQuestionSearch is how many of a session's latest events are searched for the earlier
-// text of a closed question.
+// maxQuestionSearch is how many of a session's latest events are searched for an earlier
+// question with the same id, when that question is closed and so no longer in the summary.
 const maxQuestionSearch = 1024
 
-// checkRepeatedQuestion counts and logs a second text under a question's id (R1701). open
-// is the earlier question if the summary has its text. ev is not buffered yet.
+// checkRepeatedQuestion counts and logs a question that reuses an earlier question's id with
+// different content (R1701). open is the earlier question if the summary still has its text.
+// Otherwise the session's buffer is searched, which does not have ev yet.
 func (h *Hub) checkRepeatedQuestion(f *Fleet, ev, open *aep.Event) {
 	differs := open != nil && !open.SameData(ev)
 	if open == nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// HoldsReported reports whether the fleet has an event of a session that comes from
-// OpenTelemetry, in its buffer or among the latest ids.
+// HoldsReported reports whether the fleet already has the OpenTelemetry event with this id,
+// either in the session's buffer or among the remembered ids.
 func (f *Fleet) HoldsReported(session, source, id string) bool {
 	return f.IDs.Has(session, id) || f.Buffers.Holds(session, entry.DedupeKeyOf(source, id))
 }
@@ -16,8 +16,9 @@ func (f *Fleet) HoldsReported(session, source, id string) bool {
 // HeldElsewhere reports whether an id came from OpenTelemetry under another session's name.
 func (f *Fleet) HeldElsewhere(session, id string) bool { return f.IDs.hasElsewhere(session, id) }
 
-// NumberedTwice reports whether ev is a record that is held under another seq, because
-// two nodes took it at once (R1229). A repeat with the same seq is any emitter's right.
+// NumberedTwice reports whether ev is an OpenTelemetry record that the fleet already has under
+// another seq, because two nodes received and numbered it at the same time (R1229). A repeat
+// with the same seq does not count: any emitter may resend an event.
 func (f *Fleet) NumberedTwice(ev *aep.Event) bool {
 	if !summary.OriginOf(ev.Session()).CountsByID() || !f.HoldsReported(ev.Session(), ev.Source(), ev.ID()) {
 		return false

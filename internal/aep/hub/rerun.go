@@ -19,9 +19,10 @@ const (
 	rerunLineInterval = time.Minute
 )
 
-// checkRerun counts and logs an event of a session that runs again without a new epoch
-// (R2403). e has just been buffered with the outcome o. Its position is not after its
-// session's end, which was stored at endedMillis or earlier.
+// checkRerun detects a publisher that runs an ended session again, and restarts seq without
+// raising the epoch. It counts and logs such an event (R2403). The caller has just buffered e
+// with the outcome o, and has found that e's sequence is not after the session's final event.
+// That final event was stored at endedMillis or earlier.
 func (h *Hub) checkRerun(f *Fleet, e *stream.Entry, o session.Outcome, endedMillis int64) {
 	if !f.isRerun(e, o, endedMillis) {
 		return
@@ -41,14 +42,17 @@ func (h *Hub) checkRerun(f *Fleet, e *stream.Entry, o session.Outcome, endedMill
 	}
 }
 
-// isRerun tells a rerun's event from one that is resent or late, as AEP allows.
+// isRerun reports whether e belongs to a second run of its session, as opposed to being resent
+// or late, both of which AEP allows.
 func (f *Fleet) isRerun(e *stream.Entry, o session.Outcome, endedMillis int64) bool {
 	ev := entry.EventOf(e)
 	held := f.Buffers.Entry(e.Session, summary.PositionOf(ev))
 	if held != nil && held != e {
 		return o.Buffered || o.Conflicts > 0 // a resend is neither
 	}
-	// The buffer has nothing to compare it with, and those of ended sessions go first.
+	// The buffer has no other event with this sequence, which is likely because ended sessions
+	// are evicted first. So go by the event's own time: a rerun happened after the session's
+	// end.
 	happened, ok := ev.Time()
 	return ok && happened.Sub(time.UnixMilli(endedMillis)) > clockSlack
 }

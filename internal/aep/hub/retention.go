@@ -24,7 +24,8 @@ type retention struct {
 	evicted, returned, trimmed, conflicts atomic.Int64
 }
 
-// retentionLines limits one fleet's warnings, so that they hide no other's.
+// retentionLines rate-limits one fleet's warnings, so that they cannot suppress another
+// fleet's.
 type retentionLines struct {
 	evicted, returned, trimmed, conflicts, questions, secondTexts, reruns limit.Log
 }
@@ -37,7 +38,8 @@ func (r *retentionLines) init() {
 	r.returned = limit.Log{Count: 1, Interval: time.Minute}
 }
 
-// noteOutcome reports what buffering ev has cost. Any goroutine.
+// noteOutcome counts and logs what the buffers lost when ev was inserted: evicted sessions,
+// trimmed events, or ev itself if it reuses an id. Any goroutine.
 func (h *Hub) noteOutcome(f *Fleet, ev *aep.Event, o session.Outcome) {
 	r := &h.retention
 	if o.Evicted {
@@ -97,8 +99,9 @@ func (h *Hub) warnOfForgottenQuestions(f *Fleet, shareBytes int64) {
 // typicalEventBytes is what an event of 600 bytes counts in a buffer.
 const typicalEventBytes = 1000
 
-// LogReach says how much of a history the buffers of the named fleets hold, in one
-// line for those with equal bounds. It warns where that is less (R858).
+// LogReach logs how many events the buffers of the configured fleets can hold, with one line
+// for all fleets that have equal limits. The line is a warning if the history holds more,
+// because from=all replays only the buffers (R858).
 func (h *Hub) LogReach(historyBytes int64) {
 	var bounds []session.Config
 	fleets := map[session.Config][]string{}
@@ -130,8 +133,9 @@ func listFleets(names []string) string {
 	return strings.Join(names, ",")
 }
 
-// LastUnlistedLoss returns the latest position that the buffers may have lost without
-// a trace that a merge of them would find, or 0.
+// LastUnlistedLoss returns the latest log position at which the buffers may have lost an event
+// without leaving a gap that a session.Merge would report, or 0. That happens when a whole
+// session is forgotten, or an event is left out because it reuses an id.
 func (f *Fleet) LastUnlistedLoss() stream.Pos {
 	return max(f.Buffers.Forgotten(), stream.Pos(f.conflictAt.Load()))
 }

@@ -9,9 +9,10 @@ import (
 // MissingRight returns the reason for refusing a token without a right.
 func MissingRight(r auth.Right) string { return "the token does not have the right to " + r.String() }
 
-// FirstEvent returns the lowest buffered event of a session, else the first that
-// waits for the history, or nil. It decides whose the session is (R644):
-// publishers write every attribute, so a later event or a command proves nothing.
+// FirstEvent returns a session's buffered event with the lowest sequence, or else its first
+// event that is waiting to be stored, or nil. For grants with a filter, this event decides
+// whose the session is (R644). Publishers can write any attribute, so a later event or a
+// command proves nothing.
 func (f *Fleet) FirstEvent(session string) *aep.Event {
 	e := f.Buffers.First(session)
 	if e == nil {
@@ -42,7 +43,8 @@ func (f *Fleet) publishRefusal(g *auth.Grant, ev *aep.Event) string {
 	return f.ownerRefusal(g, ev)
 }
 
-// isForeign reports whether a session is in use outside a grant's filter.
+// isForeign reports whether a session is already used by an agent that a grant's filter does
+// not cover.
 func (f *Fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
 	if first := f.FirstEvent(session); first != nil {
 		return !filter.MatchOwner(first)
@@ -54,8 +56,9 @@ func (f *Fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
 	return foreign
 }
 
-// claimWithin reports whether k's claim on a session without buffered events is
-// within a grant's filter. The caller holds the claim's lock.
+// claimWithin reports whether a grant with this filter covers k's claim on a session that has
+// no buffered events. It does if k's own grant has the same filter, or if the filter matches
+// the session's name and k's agent. The caller holds the claim's lock.
 func (k *Claimant) claimWithin(filter *aep.Filter, session string) bool {
 	own := k.Grant.Filter
 	return (own != nil && own.Canonical() == filter.Canonical()) || filter.MatchClaim(session, k.Hello.Agent)
@@ -78,9 +81,9 @@ func (f *Fleet) MayClaim(g *auth.Grant, agent, session string) bool {
 	return !f.isForeign(filter, session)
 }
 
-// ReachableBy reports whether a command under a grant's filter, which may be nil,
-// can use k's claim. first is the session's FirstEvent. The caller holds the
-// claim's lock.
+// ReachableBy reports whether a command from a grant with this filter may be routed to k,
+// which claims the session. filter may be nil. first is the session's FirstEvent. The caller
+// holds the claim's lock.
 func (k *Claimant) ReachableBy(filter *aep.Filter, session string, first *aep.Event) bool {
 	if first == nil {
 		return filter == nil || k.claimWithin(filter, session)
@@ -89,8 +92,9 @@ func (k *Claimant) ReachableBy(filter *aep.Filter, session string, first *aep.Ev
 	return (filter == nil || filter.MatchOwner(first)) && (own == nil || own.MatchOwner(first))
 }
 
-// Reaches is [Claimant.ReachableBy], but also asks the summary of a session that has lost
-// its buffer (R3200). What all events have in common, the first one had too.
+// Reaches is like [Claimant.ReachableBy], but also works for a session whose buffer has been
+// evicted (R3200). It then uses the attributes that the summary lists as common to all the
+// session's events, since the first event had those too.
 func (f *Fleet) Reaches(filter *aep.Filter, k *Claimant, session string, first *aep.Event) bool {
 	if reachable := k.ReachableBy(filter, session, first); reachable || first != nil {
 		return reachable

@@ -23,11 +23,12 @@ type Socket struct {
 // Listed returns k, also as the method of a type that embeds it.
 func (k *Socket) Listed() *Socket { return k }
 
-// isPlace reports whether k is no socket, but the place of a listing in the registry.
+// isPlace reports whether k is not a real socket, but the placeholder with which Greeted marks
+// its position in the list while it has released the lock.
 func (k *Socket) isPlace() bool { return k.Greeting.Load() == nil }
 
-// registryStride is how many sockets a listing visits while it holds the lock that
-// loops need for each hello and close: about 0.1 ms.
+// registryStride is how many sockets Greeted visits before it releases the lock, which takes
+// about 0.1 ms. The loops need that lock for each hello and each close.
 const registryStride = 1024
 
 // Registry lists a fleet's sockets that finished hello. Any goroutine.
@@ -87,8 +88,8 @@ func (r *Registry) Greeted() []*Socket {
 	return list
 }
 
-// listAfter appends up to registryStride sockets that follow place, and moves place
-// behind them. It reports whether others follow.
+// listAfter appends to list up to registryStride sockets that follow the placeholder place,
+// and moves the placeholder behind them. It reports whether more sockets follow.
 func (r *Registry) listAfter(place *Socket, list []*Socket) (_ []*Socket, more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -9,15 +9,18 @@ import (
 // fleetBytes estimates a fleet that holds nothing. Most of it is its buffers' shards.
 const fleetBytes = 32 << 10
 
-// besideState shrinks a budget as the state shrinks the buffers, down to a quarter (R3028).
-// The buffers alone would not free enough, because the live window keeps their events.
+// besideState scales a memory budget down when state that cannot be dropped takes up memory.
+// It uses the same proportion by which that state shrinks the session buffers, but leaves at
+// least a quarter (R3028). Shrinking only the buffers would not free enough, because the
+// in-memory log still refers to their events.
 func (h *Hub) besideState(budget int64) int64 {
 	left := float64(h.Memory.BuffersBeside(h.stateBytes)) / float64(h.Memory.Buffers)
 	return max(int64(float64(budget)*left), budget/4)
 }
 
-// trimSummaries bounds the sum of the fleets' least shares of summaries (R3021). It returns
-// the fleets, and how many bytes each must keep beyond its share.
+// trimSummaries trims the fleets' summaries when there are so many fleets that their
+// guaranteed minimum shares add up to more than the memory limit allows (R3021). It returns
+// the fleets and, for each, the bytes above its share that could not be dropped.
 func (h *Hub) trimSummaries() (fleets []*Fleet, excess []int64) {
 	fleets = h.All()
 	sizes := make([]int64, len(fleets))
@@ -47,12 +50,14 @@ func (h *Hub) trimSummaries() (fleets []*Fleet, excess []int64) {
 	return fleets, excess
 }
 
-// holdLargest bounds the state that must not be forgotten: totals, receipts, and so many
-// bytes of each fleet's summaries. It decides whose state may grow no further (R3022).
+// holdLargest limits the state that cannot be dropped to free memory: the usage totals with
+// their per-session receipts, and the bytes of each fleet's summaries that are given in
+// summaries. It decides which fleets may not add to that state any more (R3022).
 //
-// Nothing can be taken back here, so an equal share would be no bound: the first fleet would
-// keep all of the room, the second half as much again, and so on. Instead, the others have
-// a reserve, in which a fleet may grow while it has less than is free, or than its part.
+// An equal share for each fleet would not bound the sum, because this memory is never taken
+// back: the first fleet would keep all the room, the second would add half as much, and so on.
+// Instead there is a reserve beyond the normal room. A fleet may grow into it while the fleet
+// uses less than remains free, or less than an equal part of the reserve.
 func (h *Hub) holdLargest(fleets []*Fleet, summaries []int64) {
 	totals := make([]int64, len(fleets))
 	for i, f := range fleets {
@@ -61,7 +66,8 @@ func (h *Hub) holdLargest(fleets []*Fleet, summaries []int64) {
 	}
 	count := int64(len(fleets))
 	room := h.Memory.State()
-	// Holding back would not make the fleets fewer, so they cannot take all of the room.
+	// Count the fleets' fixed overhead as at most half of the room. Refusing events does not
+	// reduce the number of fleets, so that overhead alone must not block them all.
 	h.stateBytes = min(count*fleetBytes, room/2) + sumOf(totals) + sumOf(summaries)
 	reserve := h.Memory.Budget / 4
 	var most int64

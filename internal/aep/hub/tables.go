@@ -7,9 +7,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
-// Table is something that the relay remembers for each fleet, and may forget. Whatever
-// outlasts a request and has a bound only for one fleet must be a Table, or count in
-// holdLargest. Otherwise enough fleets keep memory short while the relay is idle.
+// Table describes per-fleet data that the relay may drop when memory is short, such as a cache
+// or an index. All data that outlasts a request and is limited only per fleet must either be a
+// Table or be counted in holdLargest. Otherwise a large number of fleets could exhaust the
+// memory even on an idle relay.
 type Table struct {
 	// Name and Effect tell the operator what was forgotten, and what may follow from that.
 	Name, Effect string
@@ -60,8 +61,9 @@ func (h *Hub) addOwnTables() {
 	})
 }
 
-// trimSessions spares the buffers of open questions. A grant with a filter finds its questions
-// there, and the buffer's first event keeps other such grants out of the session (R3025).
+// trimSessions evicts session buffers, except those of sessions with an open question. A grant
+// with a filter finds its questions in those buffers, and a buffer's first event is what keeps
+// grants with other filters out of the session (R3025).
 func (h *Hub) trimSessions(f *Fleet, bytes int64) {
 	evicted := f.Buffers.TrimOverheadTo(bytes, f.Summaries.HasQuestion)
 	h.retention.evicted.Add(int64(evicted))
@@ -69,7 +71,7 @@ func (h *Hub) trimSessions(f *Fleet, bytes int64) {
 }
 
 // trimTables keeps all tables of all fleets within one budget, and reports whether it has
-// freed anything. The fleets that have most are cut to one size (R3020).
+// freed anything. It trims the largest fleets down to a common size (R3020).
 func (h *Hub) trimTables(short bool) (freed bool) {
 	room := h.besideState(h.Memory.Budget)
 	if short {
@@ -85,7 +87,7 @@ func (h *Hub) trimTables(short bool) (freed bool) {
 	}
 	level, over := equalShare(sizes, room)
 	for i, f := range fleets {
-		// A trim copies what it keeps, so it frees enough to be rare.
+		// Trimming copies the entries that stay, so free an extra quarter to make it rare.
 		if over && sizes[i] > level && h.trimTablesOf(f, level/4*3) {
 			f.NoteHeld(HeldForTables)
 			freed = true
@@ -94,7 +96,8 @@ func (h *Hub) trimTables(short bool) (freed bool) {
 	return freed
 }
 
-// trimTablesOf cuts a fleet's largest tables to one size, so that all fit into room.
+// trimTablesOf trims a fleet's largest tables down to a common size, so that all its tables
+// fit into room.
 func (h *Hub) trimTablesOf(f *Fleet, room int64) (freed bool) {
 	sizes := make([]int64, len(h.tables))
 	for i, t := range h.tables {

@@ -8,8 +8,9 @@ import (
 // fitInterval spaces the measurements of all fleets' tables.
 const fitInterval = 50 * time.Millisecond
 
-// FitMemory keeps what the fleets hold together within the memory plan, which must have a
-// limit. It reports whether it has freed anything. One goroutine at a time, off the loops.
+// FitMemory keeps the memory of all fleets together within the memory plan, which must have a
+// limit. short says that the process is short of memory now, which makes it trim more. It
+// reports whether it has freed anything. One goroutine at a time, off the loops.
 func (h *Hub) FitMemory(short bool) (freed bool) {
 	if short || time.Since(h.fitted) >= fitInterval {
 		freed = h.trimTables(short)
@@ -19,9 +20,9 @@ func (h *Hub) FitMemory(short bool) (freed bool) {
 	return h.trimBuffers(short) || freed
 }
 
-// trimBuffers keeps the replay buffers of the fleets together within the memory plan, and
-// reports whether it trimmed any. The fleets that hold most are cut to one size (R2793).
-// Fleets whose size the operator has set are left out, unless memory is short.
+// trimBuffers keeps the replay buffers of all fleets together within the memory plan, and
+// reports whether it trimmed any. It trims the largest fleets down to a common size (R2793).
+// Fleets whose buffer size the operator has set are exempt, unless memory is short.
 func (h *Hub) trimBuffers(short bool) (trimmed bool) {
 	var fleets []*Fleet
 	var sizes []int64
@@ -57,8 +58,8 @@ func (h *Hub) hasOwnSize(f *Fleet) bool {
 	return h.OwnBufferBytes || h.Auth.FleetLimits(f.Name).BufferBytes != 0
 }
 
-// equalShare returns the level to which the largest sizes must fall so that all fit into
-// room. over is false if they fit as they are.
+// equalShare returns the highest level such that, if every size above it is reduced to it, all
+// sizes together fit into room. over is false if they already fit.
 func equalShare(sizes []int64, room int64) (level int64, over bool) {
 	if sumOf(sizes) <= room {
 		return 0, false

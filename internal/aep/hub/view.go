@@ -17,8 +17,9 @@ func Narrow(g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling) (*aep.Filter
 	return entry.Shared(filter.And(g.Filter), nil), ceiling
 }
 
-// Confine limits a subscription to the fleets that g sees, and what its replay
-// reveals to g's filter. own is g's fleet; filter comes from narrow.
+// Confine returns the selector and the replay plan of a subscription. It restricts the
+// subscription to the fleets that g may see, and keeps the replay from revealing anything
+// about events outside g's filter. own is g's fleet, and filter is a result of Narrow.
 func (h *Hub) Confine(g *auth.Grant, own *Fleet, filter *aep.Filter, plan fanout.Plan) (fanout.Selector, fanout.Plan) {
 	plan.Sources = func() (sources []*session.Buffers) {
 		for _, f := range h.FleetsOf(g) {

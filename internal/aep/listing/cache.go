@@ -8,10 +8,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// listCache has what one list has read of the sessions, for its lane's next list.
+// listCache has the session descriptions that one list has computed, so that the next list in
+// the same Queue can reuse them.
 type listCache struct {
 	view string // the list's ceiling and filter; immutable
-	// Guarded by the lane's mu. An Info holds a log position, so it is unique across fleets.
+	// Guarded by the Queue's mu. An Info includes a log position, so it is unique across
+	// fleets.
 	sessions map[session.Info]listed
 
 	bytes atomic.Int64
@@ -32,7 +34,8 @@ func (s *Queries) cachedBytes(f *hub.Fleet) int64 {
 	return 0
 }
 
-// dropCache drops all of it, because a list may be using it.
+// dropCache drops a fleet's whole cache. It cannot trim the cache, because a running list may
+// be using it.
 func (s *Queries) dropCache(f *hub.Fleet, _ int64) {
 	if queue, ok := s.queues.Load(f); ok {
 		queue.(*Queue).cache.Store(nil)

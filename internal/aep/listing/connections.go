@@ -16,7 +16,8 @@ import (
 // connectionOverhead is about the text of a connection without its identity and sessions.
 const connectionOverhead = 96
 
-// connectionSeed keeps the order of pages from telling addresses.
+// connectionSeed is random, so that the order of the sockets and the page tokens reveal no
+// memory addresses.
 var connectionSeed = maphash.MakeSeed()
 
 // connection is one socket of the list.
@@ -78,8 +79,9 @@ func appendConnectionsEnd(dst []byte, c Counts) []byte {
 	return strconv.AppendInt(append(dst, `],"sse_subscribers":`...), c.Streams, 10)
 }
 
-// appendConnectionPage ends the body. A socket's key is a hash of its address, which lasts
-// as long as the socket and costs it no field.
+// appendConnectionPage appends one page of the list and the end of the body. Pages are ordered
+// by a hash of each socket's memory address. That key is stable for the socket's lifetime, and
+// needs no extra field in every socket.
 func appendConnectionPage(dst []byte, list []connection, part ConnectionPage, c Counts) []byte {
 	for i := range list {
 		list[i].key = maphash.Comparable(connectionSeed, list[i].Socket)

@@ -17,8 +17,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// LastEvents reads the first fleet that has a matching event, and names the
-// others (R671).
+// LastEvents returns the body of GET /sessions/events: a page of a session's latest events. If
+// several fleets have a session of that name, the events come from the first fleet that has a
+// matching one, and the body names the other fleets (R671).
 func (s *Queries) LastEvents(queue *Queue, name string, q Query) ([]byte, error) {
 	queue.reading.Lock()
 	defer queue.reading.Unlock()
@@ -66,11 +67,12 @@ func (s *Queries) LastEvents(queue *Queue, name string, q Query) ([]byte, error)
 		s.store.Boot(), found.join(), summary.PositionText(name, at), found.more, members, next.members(found.more)), nil
 }
 
-// collect fills a page from a session's buffer, which may have events that the
-// history has trimmed, and from the history.
+// collect fills a page from both the session's buffer and the history. It needs the buffer
+// too, because that may have events which the history has already trimmed.
 func (s *Queries) collect(queue *Queue, p *eventPage, f *hub.Fleet, table *summary.Table, name string) error {
 	head := s.store.Head()
-	// After a restore, or a restart without a history, only the positions still count.
+	// After a restore, or a restart without a history, the page token's cursor refers to
+	// another log. Only its sequence numbers are still meaningful.
 	sameLog := p.upTo.Log == head.Log
 	if !sameLog {
 		p.upTo = head
@@ -116,16 +118,16 @@ func (k eventKey) compare(o eventKey) int {
 	return cmp.Or(k.Compare(o.Sequence), cmp.Compare(k.id, o.id))
 }
 
-// eventPage keeps the highest of the events that it is given, in any order, within
-// the query's count and size.
+// eventPage collects a page of events. It is given events in any order, and keeps those with
+// the highest sequence that fit within the query's limits on count and size.
 type eventPage struct {
 	Query
 	upTo history.Cursor // later events are left to the stream
 
 	events []pagedEvent // the highest first
 	size   int
-	// If more is set, rest is the highest event that did not fit, and no batch
-	// above restBatch has any such event.
+	// If more is set, rest is the highest event that did not fit, and every event that did not
+	// fit is in restBatch or an earlier batch.
 	more      bool
 	rest      eventKey
 	restBatch uint64

@@ -58,8 +58,8 @@ type Source struct {
 	Share, SessionShare   float64
 }
 
-// TopSource estimates which agent wrote the most bytes of the live window from
-// a position on. Share is 0 if there are none. Any goroutine.
+// TopSource estimates, by sampling, which agent wrote the most bytes of the in-memory log from
+// position from on. Share is 0 if there are no such bytes. Any goroutine.
 func (o Overview) TopSource(from stream.Pos) Source {
 	type key struct {
 		fleet          entry.FleetKey
@@ -72,7 +72,8 @@ func (o Overview) TopSource(from stream.Pos) Source {
 	total := 0.0
 	top := key{}
 	for i := range min(count, sourceSamples) {
-		// A large prime stride does not fall in step with sessions that take turns.
+		// Sample with a large prime stride. A small one could keep hitting the same session
+		// when sessions publish in rotation.
 		e, err := log.At(from + i*2654435761%count)
 		if err != nil || e.Session == "" || !e.Sequenced { // not in a buffer
 			continue

@@ -14,8 +14,9 @@ import (
 // As text it is the cursor, a dot, and the other fields in URL-safe base64.
 type PageToken struct {
 	cursor history.Cursor // of the first page
-	// at is the write to the last listed session, or else the highest batch that
-	// holds an event of a later page.
+	// In a list of sessions, at is where the latest event of the last listed session is
+	// stored. In a list of events, it is the highest batch that holds an event for a later
+	// page.
 	at    summary.Place
 	below eventKey // the earliest listed event
 	fleet string   // whose events are listed

@@ -6,14 +6,17 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// latestCount is the longest list that has simply the latest sessions, whoever has them.
+// latestCount is the largest limit at which a list simply has the latest sessions, as a client
+// that asks for a few expects. A longer list is shared equally among the people who have
+// sessions.
 const latestCount = 100
 
 // personSessions has a person's sessions, as indexes into a list.
 type personSessions []int
 
-// byTurns yields the indexes of a list's sessions that match: the first of each person, then
-// the second of each, and so on (R1864). It calls matches only for those that it comes to.
+// byTurns yields the indexes of the matching sessions in round-robin order by person: each
+// person's first session, then each person's second, and so on (R1864). It calls matches
+// lazily, only for the sessions that it reaches.
 func (r *lister) byTurns(list []listed, matches func(i int) bool) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for people := r.byPerson(list); len(people) > 0; {
@@ -35,7 +38,8 @@ func (r *lister) byTurns(list []listed, matches func(i int) bool) iter.Seq[int] 
 	}
 }
 
-// byPerson keeps the list's order, among the people and within each.
+// byPerson groups a list's sessions by person. People are in the order of their first session,
+// and each person's sessions keep the list's order.
 func (r *lister) byPerson(list []listed) (people []personSessions) {
 	type person struct {
 		fleet *hub.Fleet

@@ -27,22 +27,24 @@ import (
 // Limits of queries (R60).
 const (
 	maxQueryBytes  = 8 << 20  // of one response
-	maxUnsentBytes = 64 << 20 // of the responses of one lane
-	maxQueries     = 256      // running or waiting in one lane
-	maxLists       = 4        // of each kind, under way in one lane; each holds a page
+	maxUnsentBytes = 64 << 20 // of the responses of one Queue
+	maxQueries     = 256      // running or waiting in one Queue
+	maxLists       = 4        // of each kind, running in one Queue; each keeps a page in memory
+	// entriesPerLock is how many entries a query copies from a session buffer before it
+	// releases the buffer's lock, which ingest also needs.
 	entriesPerLock = 128
 )
 
-// Queries lists sessions and their events. Queries read memory one at a time, outside the
-// shared job pool and byte budget, so that dashboards cannot starve publishers or other
-// surfaces. Any goroutine.
+// Queries lists sessions and their events. Only one query reads memory at a time, and queries
+// use neither the shared job pool nor the shared memory budget. So dashboards cannot starve
+// publishers or the relay's other protocols. Any goroutine.
 type Queries struct {
 	// Immutable after construction.
 	hub    *hub.Hub
 	store  *store.Store
 	router *control.Router
 
-	turns *share.Turns // a slot is taken after a lane's mu
+	turns *share.Turns // a slot is taken after a Queue's mu
 
 	queues sync.Map // by *hub.Fleet, which is nil for plain tokens, or by observersKey
 }
@@ -67,7 +69,9 @@ type Queue struct {
 	unsent  *serve.Budget
 	cache   atomic.Pointer[listCache] // of the latest list, or nil
 
-	// A query takes at most one of these, before mu. So no kind waits for the end of another.
+	// Each kind of long query has its own lock or semaphore, so that it never waits for a
+	// query of another kind to finish. A query takes at most one of these, and takes it before
+	// mu.
 	reading                chanlock.Mutex // held while a session's events are read
 	plainLists, sinceLists chan struct{}  // semaphores
 
@@ -111,7 +115,8 @@ func flagText(name string, isSet bool) string {
 	return `,"` + name + `":true`
 }
 
-// held returns a session's buffered entries that match, in order. It reuses buf.
+// held returns the entries in a session's buffer that match the filter, in order. It reuses
+// buf.
 func (s *Queries) held(buf []*stream.Entry, f *hub.Fleet, name string, filter *aep.Filter) []*stream.Entry {
 	replay, _, _ := f.Buffers.Start(name, summary.BeforeAll, s.hub.Events.Next())
 	entries := buf[:0]
@@ -145,11 +150,11 @@ func (p *page) add(item []byte) bool {
 
 func (p *page) join() []byte { return bytes.Join(p.items, []byte(",")) }
 
-// observersKey is the key for the grants that observe all fleets, which must not use up
-// the operator's limits (R672).
+// observersKey is the key of the Queue for grants that observe all fleets. They have a queue
+// of their own, so that they cannot use up the limits of the operator's plain token (R672).
 type observersKey struct{}
 
-// QueueOf returns the lane for g's queries. The error is a message for the client.
+// QueueOf returns the queue for g's queries. The error is a message for the client.
 func (s *Queries) QueueOf(g *auth.Grant) (_ *Queue, err error) {
 	var f *hub.Fleet
 	var name string
@@ -173,7 +178,8 @@ func (s *Queries) QueueOf(g *auth.Grant) (_ *Queue, err error) {
 	return queue.(*Queue), nil
 }
 
-// Enter counts a query until leave. The error is a message for the client.
+// Enter counts a query as pending until Leave is called. The error is a message for the
+// client.
 func (queue *Queue) Enter() error {
 	if queue.pending.Add(1) > maxQueries {
 		queue.Leave()
@@ -185,7 +191,7 @@ func (queue *Queue) Enter() error {
 // Leave ends a query.
 func (queue *Queue) Leave() { queue.pending.Add(-1) }
 
-// Count returns how many queries run or wait in the lane.
+// Count returns how many queries are running or waiting in the queue.
 func (queue *Queue) Count() int64 { return queue.pending.Load() }
 
 // Hold counts a response as unsent until release is called. The error is a message for
@@ -198,8 +204,9 @@ func (queue *Queue) Hold(bytes int) (release func(), err error) {
 	return func() { queue.unsent.Give(size) }, nil
 }
 
-// InTurn calls read with the lane's mu held while no other query reads memory,
-// unless the relay is shutting down. Long reads call ln.turn.Yield.
+// InTurn waits until no other query is reading memory, and then calls read with queue.mu held.
+// During a shutdown it does not call read. A long read must call queue.turn.Yield often, so
+// that other fleets' queries can run.
 func (s *Queries) InTurn(queue *Queue, read func()) {
 	s.takeTurn(queue, func() {
 		if !s.store.IsShut() {
@@ -217,9 +224,10 @@ func (s *Queries) takeTurn(queue *Queue, read func()) {
 	})
 }
 
-// inSlices is InTurn for a read that also gives way to the queries of its own lane (R3243).
-// read calls pause often. A fleet begins one turn at a time, so read is a coroutine that
-// ends its turn there, and goes on in a new one.
+// inSlices is like InTurn, but the read also yields to other queries of its own fleet (R3243).
+// read must call pause often. A fleet can have only one turn in progress, so Yield alone would
+// not let its other queries run. Instead, read runs as a coroutine: once its time slice is
+// over, pause ends the turn and continues in a new one.
 func (s *Queries) inSlices(queue *Queue, read func(pause func())) {
 	resume, stop := iter.Pull(func(endTurn func(struct{}) bool) {
 		if s.store.IsShut() {

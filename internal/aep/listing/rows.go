@@ -24,15 +24,17 @@ func (t *Watches) RowOf(f *hub.Fleet, session string) (FleetRow, bool) {
 	return FleetRow{f, r}, true
 }
 
-// NoteChanges starts or stops following what changes rows. One goroutine at a time.
+// NoteChanges starts or stops tracking the changes that affect rows: those of the summaries,
+// and of other nodes' claims. One goroutine at a time.
 func (t *Watches) NoteChanges(on bool) {
 	if t.hub.Summaries.NoteChanges(on) {
 		t.router.MirrorClaims(on)
 	}
 }
 
-// RowsOf returns a fleet's rows: those with a question, then the others, then the
-// ended ones, in the order of [summary.Table.RowNames]. Off the loops.
+// RowsOf returns a fleet's rows in the order of [summary.Table.RowNames]: first the sessions
+// with an open question, then the other running ones, then those that have ended. Do not call
+// it on a loop.
 func (t *Watches) RowsOf(f *hub.Fleet) (rows []FleetRow) {
 	// One lock for each row, so that ingest never waits for the whole list.
 	for _, name := range f.Summaries.RowNames() {

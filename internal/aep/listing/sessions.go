@@ -33,7 +33,8 @@ func (l listed) place() summary.Place { return summary.PlaceOf(l.written) }
 
 func (l listed) table() *summary.Table { return cmp.Or(l.cataloged, l.fleet.Summaries) }
 
-// text adds what changes without an event.
+// text returns the session's JSON for the list. It adds the members that can change without an
+// event, such as whether the session is claimed, to those in l.members.
 func (l listed) text(filter *aep.Filter, ceiling aep.Ceiling, remote control.RemoteClaims) []byte {
 	return l.table().Listed(l.Name, l.members, filter, ceiling, remote.ClaimOn(l.fleet, l.Name))
 }
@@ -58,7 +59,8 @@ func (s *Queries) PlainSessions(queue *Queue, q Query) (body []byte) {
 	return body
 }
 
-// claimsOn asks the other nodes about the sessions of a page. It blocks, so it takes no turn.
+// claimsOn asks the other nodes for their claims on the sessions of a page. It waits for the
+// network, so it must not be called during a turn, which would block other queries.
 func (s *Queries) claimsOn(g *auth.Grant, list []listed) control.RemoteClaims {
 	names := map[string][]string{}
 	for _, l := range list {
@@ -67,8 +69,9 @@ func (s *Queries) claimsOn(g *auth.Grant, list []listed) control.RemoteClaims {
 	return s.router.ClaimsElsewhere(g, names)
 }
 
-// lister describes sessions as plain /sessions does. It reads only the buffers that
-// have changed since the lane's previous list. It needs the lane's mu.
+// lister describes sessions from their buffers, as GET /sessions without since does. It reads
+// only the buffers that have changed since the previous list in the same Queue. The caller
+// holds the Queue's mu.
 type lister struct {
 	Query
 	s       *Queries
@@ -89,9 +92,9 @@ func (s *Queries) newLister(queue *Queue, q Query, pause func()) *lister {
 	return r
 }
 
-// describe completes a listing. That reads the session's whole buffer, so the result is
-// kept for the lane's next list. The key is the buffer's Info, which changes with each
-// write.
+// describe fills in a session's description. That means reading the session's whole buffer, so
+// the result is cached for the Queue's next list. The cache key is the buffer's Info, which
+// changes with each write.
 func (r *lister) describe(l listed) listed {
 	r.pause()
 	if cached, ok := r.known[l.Info]; ok {
@@ -111,8 +114,9 @@ func (r *lister) describe(l listed) listed {
 	}
 	var cacheable bool
 	l.members, cacheable = l.fleet.Summaries.Describe(l.Name, r.events, r.Filter, r.Ceiling)
-	// Keep it only if nothing but a write to its buffer can change it. A session that only
-	// reports turns idle by time alone.
+	// Cache the description only if nothing but a write to the buffer can change it. That is
+	// not so for a session that is known only from OpenTelemetry, which becomes idle as time
+	// passes.
 	if l.Events > 0 && cacheable {
 		r.read.put(l)
 	}
@@ -157,8 +161,9 @@ func (r *lister) bufferedSessions() (list []listed) {
 	return list
 }
 
-// choose sorts a list, and returns the sessions that may fit on its page, in the order in
-// which they get room.
+// choose sorts a list by the latest write, and returns the sessions that may fit on its page.
+// The result is in order of priority (see byTurns), so if the page turns out to be too large,
+// the last ones are left out.
 func (r *lister) choose(list []listed) (chosen []listed, more bool) {
 	filtered := r.Grant.Filter != nil
 	if filtered { // the order must not reveal hidden events
@@ -187,8 +192,8 @@ func (r *lister) choose(list []listed) (chosen []listed, more bool) {
 	return chosen, p.more
 }
 
-// plainPage takes as many of the chosen sessions as fit with their claims, and puts them
-// back into the list's order.
+// plainPage builds a page from as many of the chosen sessions as still fit once their claims
+// are added, and puts them back into the list's order.
 func plainPage(q Query, chosen []listed, remote control.RemoteClaims, pause func()) page {
 	p, texts := page{limit: q.Count, askedBytes: q.Bytes}, map[int][]byte{}
 	for _, l := range chosen {
@@ -205,8 +210,8 @@ func plainPage(q Query, chosen []listed, remote control.RemoteClaims, pause func
 	return p
 }
 
-// omitsInMemory reports whether the reader may have a summary that the plain list leaves out
-// for lack of a buffer (R3240).
+// omitsInMemory reports whether memory has a summary that the reader may see, but that a list
+// without since leaves out because the session has no buffer (R3240).
 func (r *lister) omitsInMemory(f *hub.Fleet) bool {
 	for m := range f.Summaries.Matching(r.Filter, r.pause) {
 		if !f.Buffers.HasEntries(m.Session) && !f.Summaries.HasQuestion(m.Session) {
@@ -216,8 +221,9 @@ func (r *lister) omitsInMemory(f *hub.Fleet) bool {
 	return false
 }
 
-// omitsCataloged is omitsInMemory for the catalog. The plain list must neither fail with the
-// disk nor scan it each time, so in doubt the answer is true. It blocks.
+// omitsCataloged is like omitsInMemory, for the summaries in the catalog on disk. A list
+// without since must not fail when the disk does, and must not scan the catalog each time. So
+// if the index cannot tell or the read fails, the result is true. It blocks.
 func (s *Queries) omitsCataloged(q Query) bool {
 	return slices.ContainsFunc(q.Fleets, func(f *hub.Fleet) bool {
 		found, err := s.store.ReadCatalog(q.Grant.Fleet, derived.CatalogQuery{Fleet: f, Filter: q.Filter, Unbuffered: true, IndexedOnly: true})

@@ -11,7 +11,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// maxAheadBytes bounds the listings that are made before their place on a page is reached.
+// maxAheadBytes bounds the session descriptions that are built early, because their batch is
+// being read anyway, before it is known whether they fit on the page. It is twice what a page
+// can hold, so a batch rarely has to be read again.
 const maxAheadBytes = 2 * maxQueryBytes
 
 // batchReader is the part of the store that a sincePage needs.
@@ -20,8 +22,9 @@ type batchReader interface {
 	TableOf(f *hub.Fleet, session string) (*summary.Table, error)
 }
 
-// sincePage makes a page of a sorted list, in steps of the store. It first finds out which
-// batches have the sessions' last events, so that it unpacks each only once (R1847).
+// sincePage builds a page from a sorted list of sessions, in small steps that the store
+// schedules. Each session is shown with its last event. sincePage first finds out which stored
+// batches have those events, so that it decompresses each batch only once (R1847).
 type sincePage struct {
 	Query
 	page

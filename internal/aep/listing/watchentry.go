@@ -14,24 +14,26 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// rowWires is the number of wire formats of a row. Its form is the index of its
-// ceiling times that, plus the wire.
+// rowWires is the number of wire formats of a row. A row's form is the index of its capture
+// ceiling times rowWires, plus its wire format.
 const rowWires = entry.WirePlain + 1
 
 var rowSeeds = [3]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()}
 
-// levelSet has a bit for each index of ceilings.
+// levelSet has one bit for each index of entry.Ceilings.
 type levelSet uint8
 
-// rowChange is a change of a row as the engine sees it. It is in the live window but
-// is no event: unwrap returns nil for it. Immutable once appended.
+// rowChange is the log entry for a change of one session's row in the session list. It is in
+// the in-memory log but is not an event, so entry.Unwrap returns nil for it. Immutable once
+// appended.
 type rowChange struct {
 	from, to *FleetRow // either may be nil
-	// A removal is for those who select from but not to. Otherwise it sends to, unless
-	// the reader has selected from and its text is the same.
+	// If removal is set, the entry removes the row, and goes to the watchers whose filter
+	// matches from but not to. Otherwise it sends the row to. A watcher that already has from
+	// is then skipped if same says that the text has not changed at its capture ceiling.
 	removal bool
 	same    levelSet
-	// after is the place of the last event before it, if there is a history.
+	// after is the cursor of the last event before this entry, if there is a history.
 	after history.Cursor
 }
 
@@ -57,8 +59,8 @@ func (c *rowChange) subject() *FleetRow {
 	return c.to
 }
 
-// AppendKeys implements stream.Event. Like those of a fleetEvent, each key appears
-// for readers of the fleet and for readers of all fleets.
+// AppendKeys implements stream.Event. As for events, it appends each index key twice: for
+// watchers of the row's fleet, and for watchers of all fleets.
 func (c *rowChange) AppendKeys(dst []uint64) []uint64 {
 	r := c.subject()
 	own, all := rowScope(r.fleet), rowScope(nil)
@@ -95,8 +97,9 @@ func (c *rowChange) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
 	return wsframe.AppendText(dst, c.to.AppendFrame(nil, entry.Ceilings[f/rowWires]))
 }
 
-// RowSelector selects the changes that a watch gets. It implements fanout.Selector.
-// It does not refer to a grant, so equal viewers share groups and snapshots.
+// RowSelector selects the changes of rows that a watch gets. It implements fanout.Selector. It
+// does not refer to a grant, so viewers with equal filters can share a fan-out group and a
+// snapshot even if their grants differ.
 type RowSelector struct {
 	fleet     *hub.Fleet  // nil for all
 	events    *aep.Filter // must match all of the session's events (R1125)
@@ -118,8 +121,9 @@ func NewRowSelector(g *auth.Grant, own *hub.Fleet, filter aep.RowFilter, events 
 	return entry.Shared(s, own)
 }
 
-// maxFreeKeys bounds the keys that a watch's filter of events gets in the index. They are
-// not charged, so that the index is never the reason to refuse a watch (R3222).
+// maxFreeKeys bounds the index keys that a watch gets for its filter on events. A larger
+// filter is not indexed. These keys are not charged to the fleet's memory budget, so that the
+// index is never the reason for refusing a watch (R3222).
 const maxFreeKeys = 1024
 
 // Size implements fanout.Sized.

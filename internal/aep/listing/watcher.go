@@ -14,15 +14,18 @@ import (
 )
 
 const (
-	// requestGap is the least time between one connection's snapshots (R1128).
+	// requestGap is the least time between two snapshots for one connection, so that a client
+	// cannot keep the relay busy by repeating its watch (R1128).
 	requestGap = 250 * time.Millisecond
-	// A routine row waits for up to 1/holdShare of a tick. A tick's rows then share
-	// a write, and the writes to thousands of viewers are spread over that time.
+	// A routine change of a row may be delayed by 1/holdShare of a tick. The changes of one
+	// tick then share a write, and the writes to thousands of viewers are spread over that
+	// time.
 	holdShare = 10
 )
 
-// Watcher is a connection that has asked for rows. It outlasts a socket's watch,
-// because requestGap does. Owned by its loop.
+// Watcher is the state of a connection that has asked to watch the session list. It stays when
+// a socket ends or replaces its watch, so that requestGap also applies from one watch to the
+// next. Owned by its loop.
 type Watcher struct {
 	// Immutable after construction.
 	s     *Watches
@@ -62,7 +65,8 @@ func (v *Watcher) Ping() {
 	v.peer.Urgent(entry.AppendMessage(nil, v.wire, aep.AppendPing(nil, v.peer.Now().UnixMilli())))
 }
 
-// FollowOwners renews the watch if its fleet has turned owners on or off (R1715). v may be nil.
+// FollowOwners sends a new snapshot if owners have been turned on or off in the watcher's
+// fleet, because a snapshot says whose sessions the viewer may answer (R1715). v may be nil.
 func (v *Watcher) FollowOwners() {
 	if !v.Watching() {
 		return
@@ -105,8 +109,8 @@ func (v *Watcher) request() {
 	v.s.requestSnapshot(snapshotRequest{v, v.generation, v.Selector.fleet})
 }
 
-// start sends a snapshot and then the changes from next on, unless the watch has
-// been replaced since it asked.
+// start sends a snapshot, followed by the changes from log position next on. It does nothing
+// if the watch has been replaced since it asked for the snapshot.
 func (v *Watcher) start(generation int, parts []*fanout.Snapshot, next stream.Pos) {
 	if generation != v.generation {
 		return

@@ -1,6 +1,7 @@
 package listing
 
-// Outage says how a relay is cut off from its log. The zero value means that it is not.
+// Outage describes a relay's loss of contact with its history. The zero value means that there
+// is no outage.
 type Outage struct {
 	Outdated string // why the rows may be out of date (R1630)
 	Refuses  bool   // watches and readers with a cursor must go to another node (R1632)

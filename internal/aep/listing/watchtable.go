@@ -9,8 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// rowTable holds one fleet's rows as the live window has them. Owned by the
-// goroutine of watches.
+// rowTable holds one fleet's rows as they were last appended to the in-memory log. Owned by
+// the goroutine that runs Watches.serveWatches.
 type rowTable struct {
 	fleet *hub.Fleet
 	backlog

@@ -16,16 +16,20 @@ import (
 )
 
 const (
-	// passGap is the least time between passes, so that a flood of questions is sent
-	// in batches.
+	// passGap is the least time between two passes over the sessions whose questions have
+	// changed, so that a burst of questions is sent in batches.
 	passGap = 2 * time.Millisecond
-	// After a round of snapshots, the next waits for snapshotGap, or for snapshotPauseFactor
-	// times as long as its sweeps or its copies of tables took. Those who ask meanwhile share it (R1128).
+	// After a round of snapshots, the next round waits for snapshotGap. If the round was
+	// expensive, it waits snapshotPauseFactor times as long as scanning or copying the tables
+	// took, which bounds the CPU time spent on snapshots. All watchers that ask meanwhile
+	// share the next round (R1128).
 	snapshotGap         = 20 * time.Millisecond
 	snapshotPauseFactor = 4
-	// postingsIdle is how long the tables keep their postings after the last snapshot.
+	// postingsIdle is how long after the last snapshot the tables keep their inverted indexes
+	// (postings), which only snapshots use.
 	postingsIdle = 30 * time.Second
-	// startsAtOnce bounds the watches that a loop starts in one call.
+	// startsAtOnce bounds the watches that a loop starts in one callback, so that many viewers
+	// who connect together do not block the loop for long.
 	startsAtOnce = 128
 )
 
@@ -53,9 +57,9 @@ type Watches struct {
 	// Owned by the goroutine.
 	tables     map[*hub.Fleet]*rowTable // of the fleets that are watched
 	queue      share.Queue[*rowTable]   // those with work that can be done now
-	ahead      []*rowTable              // those with work that wait for the loops
+	ahead      []*rowTable              // those with work that must wait for the loops to catch up
 	latest     *rowTable                // the one that had the last turn
-	coversAll  bool                     // somebody follows all fleets, and so the first rows of a new table
+	coversAll  bool                     // somebody watches all fleets, so a new table must send its first rows
 	tickedAt   time.Time                // when a tick last had a change
 	snapshotAt time.Time                // the earliest time for the next round
 }
@@ -69,7 +73,8 @@ func NewWatches(h *hub.Hub, s *store.Store, r *control.Router, tick time.Duratio
 // Counts returns the number of watches, and of the snapshots begun so far.
 func (t *Watches) Counts() (watches, snapshots int64) { return t.count.Load(), t.snapshots.Load() }
 
-// snapshotRequest is valid while its watcher has the same generation.
+// snapshotRequest is a watcher's request for a snapshot. It is ignored if the watcher's
+// generation has changed since, because the watch was then replaced.
 type snapshotRequest struct {
 	watcher    *Watcher
 	generation int
@@ -102,8 +107,8 @@ func (t *Watches) signal() {
 	}
 }
 
-// requestSnapshot has the watcher started on its loop. The watch must be counted
-// first. Any goroutine.
+// requestSnapshot queues a request for a snapshot, which is later sent on the watcher's loop.
+// The caller must have called countWatch first. Any goroutine.
 func (t *Watches) requestSnapshot(r snapshotRequest) {
 	t.mu.Lock()
 	t.requests = append(t.requests, r)
@@ -190,7 +195,8 @@ func (t *Watches) dropTables() {
 	t.coversAll = false
 }
 
-// followFleets gives the fleets that are watched a table, and takes away the others'.
+// followFleets creates a table for each fleet that is watched, and drops the tables of the
+// other fleets.
 func (t *Watches) followFleets() {
 	all := t.watched(nil)
 	t.coversAll = t.coversAll && all
@@ -224,7 +230,7 @@ func (t *Watches) removeTable(table *rowTable) {
 	t.advanceRounds(slices.Concat(table.covered, table.asked))
 }
 
-// beginTick has every table take all its changes.
+// beginTick schedules every table to fetch and send all its pending changes.
 func (t *Watches) beginTick() {
 	t.followFleets()
 	for _, table := range t.tables {
@@ -242,8 +248,9 @@ func (t *Watches) dropIdlePostings() {
 	}
 }
 
-// takeQuestions gives the tables the sessions whose questions have changed. It reports
-// whether it has left some, because a table is still busy with earlier ones.
+// takeQuestions hands each table the sessions whose questions have changed, which are sent
+// without waiting for a tick. It reports whether it had to skip a table that is still busy
+// with earlier changes.
 func (t *Watches) takeQuestions() (left bool) {
 	t.followFleets()
 	for f, table := range t.tables {
@@ -264,9 +271,10 @@ type snapshotRound struct {
 	behind   int // the tables that have yet to apply the changes from before it
 }
 
-// beginSnapshots has the requests answered once their own tables are up to date. If no
-// tick has had a change for a tick's time and changes wait, it begins one, so that the
-// snapshots are fresh, and reports that. A tick visits every row.
+// beginSnapshots takes the waiting requests for snapshots. Each is answered once the tables
+// that it needs are up to date. If changes are pending and no tick has sent any for a whole
+// tick interval, it also starts a tick early, so that the snapshots are fresh, and returns
+// true. That is limited because a tick visits every row.
 func (t *Watches) beginSnapshots() (ticked bool) {
 	t.mu.Lock()
 	requests := t.requests
@@ -317,8 +325,9 @@ func (t *Watches) hasChanges() bool {
 	return false
 }
 
-// sendSnapshot starts a round's watchers. Between turns, the tables have exactly the
-// entries that are in the log.
+// sendSnapshot sends a snapshot to a round's watchers. It runs between turns, when the tables
+// reflect exactly the changes that are in the log. So each watcher can continue at the log's
+// next position without missing or repeating a change.
 func (t *Watches) sendSnapshot(round *snapshotRound) {
 	began := time.Now()
 	t.coversAll = t.coversAll || round.fleet == nil

@@ -11,16 +11,21 @@ import (
 )
 
 const (
-	// rowsPerTurn is how many sessions a table looks at in one turn.
+	// rowsPerTurn is how many sessions one fleet's table updates before another fleet's may
+	// have a turn. It bounds how long a large fleet can delay a small one's rows.
 	rowsPerTurn = 64
-	// loopPoll is how often a table that is ahead of the loops looks at them again.
+	// loopPoll is how often a table that waits for the loops to match its rows checks their
+	// progress.
 	loopPoll = 500 * time.Microsecond
-	// heldRows is the backlog above which a fleet counts as held when it gives way (R1849).
+	// heldRows is the number of waiting rows above which a fleet is reported as held when a
+	// fleet with fewer goes first (R1849). A backlog of a few turns is normal, and not worth
+	// reporting.
 	heldRows = 256
 )
 
-// backlog is the work that a table has left. It takes more changes only when it has
-// applied the earlier ones of that kind, so the summaries' limits bound it.
+// backlog is the work that a table has left. The table fetches more urgent or routine changes
+// only when it has applied the earlier ones of that kind. So the limits on the summaries also
+// bound the backlog.
 type backlog struct {
 	urgent  []string // sessions whose questions have changed
 	routine []string // those of a tick, or those that a snapshot waits for
@@ -40,8 +45,9 @@ type backlog struct {
 
 func (b *backlog) size() int { return len(b.urgent) + len(b.routine) }
 
-// enqueue gives a table a turn if it has work. All fleets' entries are matched in one
-// order, so where there are several, a table stays within two turns of the loops (R1848).
+// enqueue schedules a turn for a table that has work. The loops match all fleets' entries in
+// log order, so one fleet's rows could delay another's. On a relay with several fleets, a
+// table therefore waits until the loops have matched all but its latest turn (R1848).
 func (t *Watches) enqueue(table *rowTable) {
 	hasWork := table.size() > 0 || table.tickDue || len(table.asked) > 0
 	if table.queued || !hasWork {
@@ -92,7 +98,8 @@ func (t *Watches) takeTurn() {
 	runtime.Gosched() // or the loops may wait for the end of a time slice
 }
 
-// advanceRounds lets rounds wait for one table less.
+// advanceRounds records that one more table is up to date for each of the rounds, and sends
+// the snapshots that were waiting only for that table.
 func (t *Watches) advanceRounds(rounds []*snapshotRound) {
 	for _, round := range rounds {
 		round.behind--
@@ -124,8 +131,9 @@ func (t *rowTable) takeRoutine() {
 	t.covered, t.asked = t.asked, nil
 }
 
-// sendRows applies some of a table's changes, and appends them to the live window. Questions
-// go first, but leave room for the tick, which alone takes rows away.
+// sendRows applies one turn's worth of a table's changes, and appends them to the in-memory
+// log. Changed questions go first. They leave up to half of the turn to the tick's changes,
+// because only a tick removes rows.
 func (t *Watches) sendRows(table *rowTable) {
 	urgent := takeFront(&table.urgent, max(rowsPerTurn/2, rowsPerTurn-len(table.routine)))
 	list := table.update(nil, t, urgent, true)
@@ -151,7 +159,7 @@ func (t *Watches) appendRows(list []*stream.Entry) {
 	}
 }
 
-// cut removes up to n names from the front of a list.
+// takeFront removes up to n names from the front of a list, and returns them.
 func takeFront(list *[]string, n int) []string {
 	n = min(n, len(*list))
 	front := (*list)[:n]

@@ -47,7 +47,8 @@ type Origin struct {
 	// Answer gets the outcome, once, on the loop: a refusal, or else nil with the number of
 	// rejected records and the first one's reason.
 	Answer func(r *Refusal, rejected int, reason string)
-	// Dropped is told, on any goroutine, of forbidden events that others are stored without.
+	// Dropped is called, on any goroutine, if the grant forbids some of the events and the
+	// export is accepted without them.
 	Dropped func(*Refusal)
 }
 
@@ -84,8 +85,8 @@ func (e *Export) Add(p []byte) {
 	}
 }
 
-// Start has a whole body stored, or returns why not. The body counts as so many bytes.
-// Loop only.
+// Start begins to store the export once its body is complete, or returns why it cannot. bytes
+// is what the body is charged in the memory budget for exports. Loop only.
 func (e *Export) Start(bytes int64) *Refusal {
 	if !e.hold(bytes) {
 		return e.intake.exportsFull()
@@ -94,8 +95,9 @@ func (e *Export) Start(bytes int64) *Refusal {
 	return nil
 }
 
-// run prepares the export's events on a goroutine of its own, and has the loop submit
-// them, unless an earlier export takes it into its group.
+// run prepares the export's events on a goroutine of its own, and then passes them to the loop
+// to submit. If an earlier export takes this one into its group meanwhile, that group finishes
+// the work instead.
 func (e *Export) run() {
 	g := &group{exports: []*Export{e}}
 	g.failure = &Refusal{Status: 500, Reason: store.ErrInternal.Error()} // after a panic
@@ -165,7 +167,8 @@ func (e *Export) decode(slot *share.Turn) *Refusal {
 	return nil
 }
 
-// mapBatch returns the export's events. It needs the traces' turn.
+// mapBatch converts the decoded records to AEP events. The caller must hold the turn for the
+// export's traces.
 func (e *Export) mapBatch(slot *share.Turn, memory *otlp.Memory) ([]otlp.Event, *Refusal) {
 	result := e.batch.Map(memory, slot.Yield)
 	if most := e.MaxEvents; result.Mapped > most {
@@ -195,15 +198,17 @@ func (e *Export) join(slot *share.Turn) []byte {
 
 type recordID struct{ session, id string }
 
-// numbering is what events that are not stored yet will add to their fleet.
+// numbering has the sequence numbers and ids of events that are numbered but not stored yet,
+// and so are unknown to their fleet.
 type numbering struct {
 	highest map[string]int64 // seq, by session
 	ids     map[recordID]bool
 }
 
-// number leaves out the events whose ids are held or that the grant does not allow, and
-// gives the others their seq (R1225, R1226). It needs the sessions' turn, and continues
-// from the earlier exports of its group.
+// number assigns a seq to each event (R1225, R1226). It leaves out duplicates, whose ids the
+// fleet already has, and events that the grant does not allow. The caller must hold the turn
+// for the export's sessions. earlier is the numbering of the preceding exports in the same
+// group.
 func (e *Export) number(slot *share.Turn, earlier numbering) ([]*aep.Event, numbering, *Refusal) {
 	var (
 		scanner   aep.Scanner
@@ -259,8 +264,9 @@ func (e *Export) number(slot *share.Turn, earlier numbering) ([]*aep.Event, numb
 	return events, own, nil
 }
 
-// recount divides the mapped records: those with an entry are rejected or stay mapped, and
-// the others are duplicates.
+// recount splits the count of mapped records into mapped, rejected and duplicate ones.
+// rejected has an entry for each record that is not a duplicate, which is true if the record
+// was rejected.
 func (c *Counts) recount(rejected map[recordID]bool) {
 	c.Duplicate, c.Mapped = c.Mapped-int64(len(rejected)), 0
 	for _, is := range rejected {

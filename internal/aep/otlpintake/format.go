@@ -10,8 +10,8 @@ import (
 // Format is the encoding of a request, and so of its response.
 type Format struct{ Encoding otlp.Encoding }
 
-// FormatOf returns JSON and false for an unknown type, because a person is
-// likely to read that refusal.
+// FormatOf returns the format that a request's Content-Type names. For an unknown type it
+// returns false with JSON, because a person is likely to read that refusal.
 func FormatOf(h *http1.Head) (_ Format, ok bool) {
 	encoding, ok := otlp.EncodingOf(string(h.Header("Content-Type")))
 	if !ok {
@@ -25,8 +25,8 @@ func (f Format) Response(status int, body []byte) http1.Response {
 	return http1.Response{Status: status, Fields: []http1.Field{{Name: "Content-Type", Value: f.Encoding.ContentType()}}, Body: body}
 }
 
-// Refusal implements serve.Refusal. It gives the connection's own refusals the body that
-// exporters expect (R1222).
+// Refusal implements serve.Refusal. When the HTTP layer itself refuses a request, as for a
+// timeout, this gives the response the body that exporters expect (R1222).
 func (f Format) Refusal(status int, reason string) http1.Response {
 	if status == 408 { // which exporters do not retry
 		status = 503

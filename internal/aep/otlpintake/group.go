@@ -16,10 +16,10 @@ import (
 // megabyte. A larger export is stored alone.
 const maxGroupEvents = 2048
 
-// group is the exports that share one turn of their sessions, and so one commit (R4210).
-// The first has the turn, and the others were waiting behind it. Their events are one
-// submission, which keeps them in order and gives them one outcome. It implements
-// store.Submitter.
+// group is a run of exports for the same sessions that are stored in one commit (R4210). The
+// first export holds the turn for those sessions, and the others were waiting behind it. Their
+// events form one submission, which keeps them in order and gives them one outcome. It
+// implements store.Submitter.
 //
 // A group belongs to its first export's loop, but to that export's goroutine while it runs.
 type group struct {
@@ -53,8 +53,9 @@ func (g *group) prepare() *Refusal {
 	return nil
 }
 
-// gather adds the exports that wait behind the first. It must come before catching up,
-// which has to cover all that was acknowledged before any of them arrived (R1228).
+// gather adds the exports that are waiting behind the first. It must run before the node
+// catches up with the history, because catching up has to cover every event that was
+// acknowledged before any export of the group arrived (R1228).
 func (g *group) gather() {
 	first := g.exports[0]
 	for _, session := range first.turn.keys {
@@ -107,8 +108,8 @@ func (g *group) submit() {
 		}
 		events := g.events
 		g.events, g.numbering = nil, numbering{}
-		// As a socket's events, these do not time out: the turn must last until the
-		// outcome is known.
+		// Pipelined keeps the submission from timing out. The sessions' turn must last until
+		// it is certain whether the events were stored.
 		first.intake.store.Submit(store.Submission{
 			Worker: first.Worker, Fleet: first.Fleet, Events: events, From: g, Sender: first.Grant, Pipelined: true,
 		})
@@ -133,8 +134,9 @@ func (g *group) OnStored(ev *aep.Event, err error) {
 	}
 }
 
-// finish gives each export the outcome, on its own loop. An export of duplicates gets a
-// failure too, because their first copies may be among the events. Loop only.
+// finish reports the outcome to each export, on that export's loop. A failure also applies to
+// an export that had only duplicates, because their originals may be among the events that
+// failed. Loop only.
 func (g *group) finish(r *Refusal) {
 	first := g.exports[0]
 	for _, e := range g.exports[1:] {

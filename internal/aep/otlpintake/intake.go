@@ -14,14 +14,18 @@ import (
 const (
 	// exportBudgetBytes bounds the exports that are complete but not yet stored.
 	exportBudgetBytes = 128 << 20
-	// exportBaseBytes is an export's goroutine and state. It bounds their number.
+	// exportBaseBytes is charged for each export's goroutine and state. Through the budget, it
+	// also bounds the number of exports.
 	exportBaseBytes = 16 << 10
-	// exportEventBytes is an event as the mapper returns it, and as it is submitted.
+	// exportEventBytes estimates the memory of one event, counting both its mapped and its
+	// submitted form.
 	exportEventBytes = 2 << 10
-	// exportSpanBytes is a span of any kind in the index of its export.
+	// exportSpanBytes estimates the memory of one span, of any kind, in its export's index of
+	// spans.
 	exportSpanBytes = 256
-	// largeExportBytes is the most that a body counts in the budget for exports. The rest
-	// stays in the budget for input, so that large exports leave room for other fleets'.
+	// largeExportBytes is the most that one body is charged in the budget for exports. Any
+	// excess stays charged to the budget for request bodies, so that a large export leaves
+	// room for other fleets' exports.
 	largeExportBytes = 8 << 20
 )
 
@@ -77,8 +81,9 @@ func (t *Intake) forget(e hub.Erasure) {
 	t.uses.mu.Unlock()
 }
 
-// exportSlots leaves half of the processors to the loops. More than four decoders
-// would only multiply their memory.
+// exportSlots returns how many exports may compute at once. It leaves half of the processors
+// to the loops. It allows at most four, because more would only multiply the memory used for
+// decoding.
 func exportSlots() int { return min(max(runtime.GOMAXPROCS(0)/2, 1), 4) }
 
 func (t *Intake) count(c Counts) {
@@ -117,8 +122,9 @@ func (t *Intake) of(f *hub.Fleet) *fleetExports {
 	return t.fleets[f]
 }
 
-// hold reserves n more bytes for the export. Only the fleet's other exports count against
-// it, so an export of any size fits some time (R1230).
+// hold reserves n more bytes of the budget for the export, and reports whether it could. The
+// check ignores what this export already holds, so an export of any size fits eventually, once
+// others have finished (R1230).
 func (e *Export) hold(n int64) bool {
 	account := e.intake.budget.Account(e.Fleet.Name)
 	if !account.HasRoomBeside(e.held) {
@@ -145,8 +151,9 @@ func (t *Intake) exportsFull() *Refusal {
 // Compute calls work, which must not wait, when the fleet has a slot.
 func (t *Intake) Compute(f *hub.Fleet, work func(*share.Turn)) { t.turns.Do(f.Name, work) }
 
-// decoders returns the slots that decode the export. A pass over a large body cannot give
-// way, so large exports have a slot of their own (R2362).
+// decoders returns the pool of slots in which to decode the export. One pass over a body
+// cannot be interrupted, so large exports have a separate slot, where they do not delay small
+// ones (R2362).
 func (e *Export) decoders() *share.Turns {
 	if e.held >= largeExportBytes {
 		return e.intake.large

@@ -125,8 +125,8 @@ func (e *request) Data(x *serve.Exchange, p []byte) {
 	}
 }
 
-// End implements serve.Body. From here on the export is stored even if its client
-// leaves, as a tool does when it exits.
+// End implements serve.Body. Once the body is complete, the export is stored even if its
+// client disconnects, which a tool does when it exits.
 func (e *request) End(x *serve.Exchange) {
 	switch err := e.intake.hub.Auth.Ended(e.Grant, x.Now()); {
 	case err != nil: // while the body arrived
@@ -156,8 +156,8 @@ func (e *request) Done() {
 	}
 }
 
-// onTimeout answers, but leaves the export on its way, so that a retry waits behind it
-// and finds its records (R1226).
+// onTimeout answers 503, but does not cancel the export. The client's retry then waits behind
+// it, and its records are recognized as duplicates (R1226).
 func (e *request) onTimeout() {
 	e.refuse(Unavailable(fmt.Sprintf("the export was not stored within %s (fixed limit)", history.DefaultWait)))
 }

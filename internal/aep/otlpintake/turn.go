@@ -5,15 +5,15 @@ import (
 	"sync"
 )
 
-// queues lets the exports that share a key, a trace or a session, go one at a time. The
-// zero value is empty. Any goroutine.
+// queues is a FIFO lock for each key, where a key is a trace or a session. Exports that share
+// a key proceed one at a time. The zero value is ready to use. Any goroutine.
 type queues struct {
 	mu     sync.Mutex
 	latest map[string]*turn // guarded by mu
 }
 
-// turn is an export's sole right to its keys. It lasts until the export is stored, so the
-// next one sees its spans, ids and positions.
+// turn is an export's exclusive lock on its keys. It is held until the export is stored, so
+// that the next export with one of those keys sees this one's spans, ids and sequence numbers.
 type turn struct {
 	// Immutable once await has queued it.
 	export *Export
@@ -25,9 +25,10 @@ type turn struct {
 	taken bool  // into the group of an earlier turn
 }
 
-// await waits for the earlier exports with any of the keys. It joins all their queues at
-// once, so no two exports wait for each other. It reports whether one of them has taken
-// the export along, which the caller must then leave alone.
+// await waits until the earlier exports with any of the keys have ended their turns. It joins
+// the queues of all keys in one step, so two exports cannot deadlock. It reports whether an
+// earlier export has taken this one into its group. If so, the caller must not touch the
+// export again.
 func (q *queues) await(own *turn, keys []string) (taken bool) {
 	own.ended = make(chan struct{})
 	var earlier []*turn
@@ -60,9 +61,10 @@ func (q *queues) await(own *turn, keys []string) (taken bool) {
 	return own.taken
 }
 
-// takeAlong returns the exports that wait in line behind own and need none but its keys,
-// for as long as fits agrees. own must be running. The caller sees to it that their turns
-// end, and not before the outcome of own is known.
+// takeAlong returns the exports that are waiting directly behind own and need no keys but
+// own's, so that they can be stored with it. It stops at the first for which fits returns
+// false. own must be the current turn. The caller must end their turns, but only after own's
+// outcome is known.
 func (q *queues) takeAlong(own *turn, fits func(*Export) bool) (exports []*Export) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -73,7 +75,7 @@ func (q *queues) takeAlong(own *turn, fits func(*Export) bool) (exports []*Expor
 	return exports
 }
 
-// end does nothing with nil.
+// end releases a turn's keys to the next exports. own may be nil.
 func (q *queues) end(own *turn) {
 	if own == nil {
 		return
@@ -86,7 +88,7 @@ func (q *queues) end(own *turn) {
 		}
 	}
 	if len(q.latest) == 0 {
-		q.latest = nil // or each fleet keeps the room of its largest export
+		q.latest = nil // a map never shrinks, so drop it
 	}
 	own.next = nil // or a kept export would keep all later ones
 	close(own.ended)

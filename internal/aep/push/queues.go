@@ -33,7 +33,7 @@ func (s *Service) queuedBytes(f *hub.Fleet) (n int64) {
 	return n
 }
 
-// trimQueues cuts a fleet's queues to one length. A device that has a question keeps one,
+// trimQueues trims a fleet's queues to one length. A device that has a question keeps one,
 // so its owner is still called to the board, which shows them all.
 func (s *Service) trimQueues(f *hub.Fleet, bytes int64) {
 	s.mu.Lock()

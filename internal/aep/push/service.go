@@ -80,8 +80,8 @@ func New(h *hub.Hub, cfg Config) *Service {
 	return s
 }
 
-// Start must follow the reading back of the history. Of what that holds, only the
-// open questions are news (R2208).
+// Start must be called after recovery from the history. Of the recovered events, only the
+// questions that are still open cause notifications (R2208).
 func (s *Service) Start() {
 	s.serveStored()
 	s.mu.Lock()

@@ -10,17 +10,22 @@ import (
 )
 
 const (
-	// othersTicks is for how many seconds a fleet counts as publishing. An idle agent
-	// sends a heartbeat twice in that time, so its next question meets no backlog.
+	// othersTicks is for how many seconds after its last event a fleet still counts as
+	// publishing. An idle agent sends two heartbeats in that time. So the other fleets'
+	// windows stay small while it is connected, and its next question finds no backlog in
+	// front of it.
 	othersTicks = 60
-	// stallLimit is how long a commit may take before the windows open. From then on only
-	// the journal's limits hold events back (R807, R868).
+	// stallLimit is how long a commit may take before the admission windows stop holding
+	// events back. During such a stall, events should reach the journal, whose own limits and
+	// timeouts give publishers an answer (R807, R868). It is checked once a second, so it
+	// takes effect after one to two seconds.
 	stallLimit = time.Second
 )
 
-// admission shares the loops' time among the fleets that publish, and keeps the queues of an
-// overloaded relay short. Each fleet has a window, whose size comes from [sizing]. Without a
-// history, a fleet that publishes alone needs none. Any goroutine.
+// admission is the store's flow control. It shares the event loops' time among the fleets that
+// publish, and keeps the queues of an overloaded relay short. Each fleet has an
+// [admissionWindow], whose size comes from [sizing]. Without a history, a fleet that publishes
+// alone needs no window. Any goroutine.
 type admission struct {
 	byFleet sync.Map // *admissionWindow by *hub.Fleet
 
@@ -38,7 +43,7 @@ type admission struct {
 
 	mu sync.Mutex // taken before a window's
 	// Guarded by mu.
-	holding map[*admissionWindow]struct{} // those at which something may wait
+	holding map[*admissionWindow]struct{} // the windows that may have waiting submissions
 	holds   atomic.Bool                   // holding is not empty; read without mu
 }
 
@@ -66,19 +71,20 @@ func (a *admission) windowOf(f *hub.Fleet) *admissionWindow {
 	return g.(*admissionWindow)
 }
 
-// resizeLocked gives a window the size that is right now.
+// resizeLocked updates a window's size from the latest estimate.
 func (a *admission) resizeLocked(g *admissionWindow) {
 	shared := a.isShared()
 	g.size = a.sizing.window(shared)
 	if shared && g.noisy {
-		// Its events count until they are written, and its batches give way. With the least
-		// window of the others, it got only a quarter of its rate alone.
+		// A noisy fleet's events stay in its window longer, until they are written to the
+		// subscribers, and those writes have a lower priority. With the same minimum window as
+		// the other fleets, it reached only a quarter of the rate that it has alone.
 		g.size = max(g.size, 2*minWindow)
 	}
 }
 
-// Submit stores the events in order, once their fleet has room (R1801), and tells their
-// submitter once. Loop only.
+// Submit stores the events in order, as soon as their fleet's admission window has room
+// (R1801). It reports the outcome to their submitter exactly once. Loop only.
 func (s *Store) Submit(sub Submission) Progress {
 	a := &s.admission
 	a.notePublisher(sub.Fleet)
@@ -95,7 +101,7 @@ func (s *Store) Submit(sub Submission) Progress {
 	if shared {
 		a.detector.addLocked(g, sub.cost)
 	}
-	if shared && g.load[inWindow]+sub.cost > minWindow/2 { // the first large request can be noisy
+	if shared && g.load[inWindow]+sub.cost > minWindow/2 { // one large request can make a fleet noisy
 		a.detector.judgeLocked(g)
 	}
 	a.resizeLocked(g)
@@ -110,8 +116,8 @@ func (s *Store) Submit(sub Submission) Progress {
 	return s.hold(g, sub)
 }
 
-// hold has a submission wait for room in its window. The budgets for input and for exports
-// bound what waits.
+// hold queues a submission until its admission window has room. The queue needs no limit of
+// its own: the memory budgets for input and for OpenTelemetry exports bound it.
 func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 	a := &s.admission
 	sub.Fleet.NoteHeld(hub.HeldForEvents)
@@ -132,9 +138,10 @@ func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 	return Blocked
 }
 
-// catchUpLocked takes what the loops have matched off a window's load. If it stays busy, the
-// loops that are behind are woken, because they may sleep with no match in what they have
-// not read.
+// catchUpLocked frees the room in a window that is taken by events which every loop has
+// matched against its subscriptions. If the window is still busy, it wakes the loops that are
+// behind: a loop is not woken for events that match none of its subscriptions, so it may be
+// asleep without having read them.
 func (s *Store) catchUpLocked(g *admissionWindow) {
 	if len(g.unmatched) == 0 {
 		return
@@ -166,9 +173,10 @@ func (s *Store) slowestReached() stream.Pos {
 	return slowest
 }
 
-// passedLocked returns the position before which events no longer count in a window. They are
-// matched, and by no loop that is behind (R2711). For a noisy fleet, the batches that it has made due
-// are written too.
+// passedLocked returns the log position before which events no longer count against a window.
+// Every loop has matched those events, and no loop matched them while it was behind with its
+// urgent writes (R2711). For a noisy fleet, the loops must also have written the fleet's
+// batches that are due.
 func (s *Store) passedLocked(g *admissionWindow) stream.Pos {
 	passed := s.slowestReached()
 	for _, w := range s.workers {
@@ -182,8 +190,8 @@ func (s *Store) passedLocked(g *admissionWindow) stream.Pos {
 	return passed
 }
 
-// settle tells a submission's window, if it has one, that its events are in the log or have
-// failed. The caller then calls releaseHeld. Any goroutine.
+// settle tells a submission's admission window, if it has one, that its events are in the log
+// or have failed. The caller then calls releaseHeld. Any goroutine.
 func (s *Store) settle(c charge) {
 	if g := c.window; g != nil {
 		g.mu.Lock()
@@ -192,7 +200,7 @@ func (s *Store) settle(c charge) {
 	}
 }
 
-// releaseHeld has the submissions go on that now have room. Any goroutine.
+// releaseHeld resumes the waiting submissions whose windows now have room. Any goroutine.
 func (s *Store) releaseHeld() {
 	a := &s.admission
 	if !a.holds.Load() {
@@ -222,8 +230,9 @@ func (s *Store) releaseHeld() {
 	}
 }
 
-// submitReleased submits what has waited. A socket then handles its held input at once, which
-// may use the room of its turn.
+// submitReleased passes a submission that has waited for its window to the backend. If it came
+// from a socket, the socket then handles its buffered input at once. Those further events may
+// use the extra room that was reserved for this sender (see senderTurn).
 func (s *Store) submitReleased(h *heldSubmission) {
 	progress := s.backend.Submit(h.Submission)
 	h.Fleet.EndOpening(h.opened)
@@ -236,7 +245,7 @@ func (s *Store) submitReleased(h *heldSubmission) {
 	}
 }
 
-// endTurn gives back the room that a released sender has not used.
+// endTurn returns to the window the reserved room that a released sender has not used.
 func (s *Store) endTurn(h *heldSubmission) {
 	left := h.Worker.turn.left
 	h.Worker.turn = senderTurn{}
@@ -248,7 +257,8 @@ func (s *Store) endTurn(h *heldSubmission) {
 	}
 }
 
-// tickAdmission lets a second pass.
+// tickAdmission does the work of each second: it checks for a stalled commit, resets the
+// senders' counts, ages the fleets' recent events, and resumes submissions that can go on.
 func (s *Store) tickAdmission() {
 	s.admission.tick.Add(1)
 	s.admission.stalled.Store(s.stalledFor() >= stallLimit)
@@ -268,18 +278,20 @@ func (s *Store) tickAdmission() {
 	s.releaseHeld() // a loop that has lost its last subscriber reports no progress
 }
 
-// Limits of how far one socket may be ahead of the history.
+// Limits on the bytes that one socket may have submitted and the history has not stored yet.
 const (
 	// MinAheadBytes is about two batches.
 	MinAheadBytes = 256 << 10
 	// maxAheadBytes keeps one socket from filling the journal's budget alone.
 	maxAheadBytes = 4 << 20
-	// aheadEventBytes is generous for one event.
+	// aheadEventBytes converts a window's size from events to bytes. It is a generous estimate
+	// of one event.
 	aheadEventBytes = 512
 )
 
-// AheadBytes returns how far one socket may be ahead of the history (R807). On a fast disk,
-// and while the history stalls, that is the least. Otherwise a single socket can fill a window.
+// AheadBytes returns how many bytes of submitted but unstored events one socket may have
+// (R807). On a fast disk, and while the history stalls, that is MinAheadBytes. On a slow disk
+// it grows with the admission window, so that a single socket can fill its fleet's window.
 func (s *Store) AheadBytes() int {
 	a := &s.admission
 	if a.stalled.Load() {

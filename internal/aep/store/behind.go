@@ -9,7 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// gainPeriod is how long a reader has to make its lag smaller.
+// gainPeriod is how long a reader's lag may fail to shrink before the reader is reported as
+// not gaining on the log.
 const gainPeriod = 5 * time.Second
 
 // Behind sums up the readers that catch up (R3140).
@@ -19,8 +20,10 @@ type Behind struct {
 	Lag        time.Duration // of the one that is furthest back
 }
 
-// Behind describes the readers of one loop. It compares each with what earlier calls saw of it,
-// because a sum over all would also grow when more readers return. Loop only.
+// Behind summarizes the readers on one loop that are catching up from a cursor. To tell
+// whether they gain on the log, it compares each sampled reader's lag with that reader's lag
+// in earlier calls. The sum of all lags would not do, because it also grows when more readers
+// reconnect. Loop only.
 func (s *Store) Behind(w *Worker) (b Behind) {
 	now := w.Loop().Now()
 	newest := s.timeOf(s.Head())
@@ -29,7 +32,8 @@ func (s *Store) Behind(w *Worker) (b Behind) {
 	readersPerSample := w.Set().SampleCursors(func(a fanout.Archive, reached *stream.Entry) {
 		r := a.(*Reader)
 		var lag time.Duration
-		// With a narrow filter, one page can take longer than gainPeriod.
+		// With a narrow filter, filling one page can take longer than gainPeriod. So the
+		// progress within an unfinished page counts too.
 		at := max(s.timeOf(r.placeAt(reached)), r.readMillis.Load())
 		if 0 < at && at < newest {
 			lag = time.Duration(newest-at) * time.Millisecond
@@ -58,8 +62,9 @@ func (s *Store) timeOf(at history.Cursor) int64 {
 	return at.Time
 }
 
-// trend is a reader's lag at the start of the current period, and how the last period ended.
-// The zero value is that of a reader that was not behind.
+// trend tracks whether a reader's lag is shrinking. It has the lag at the start of the current
+// gainPeriod, and whether the lag failed to shrink in the previous one. The zero value is for
+// a reader that was not behind.
 type trend struct {
 	since      time.Time
 	lag        time.Duration // 0 if it was not known

@@ -30,7 +30,8 @@ type bottleneckMeter struct {
 	latest           Bottleneck
 }
 
-// noteCommit takes a report whose Work includes the wait for the loops.
+// noteCommit records one commit. c.Work must already include the time spent waiting for the
+// loops. holds says whether any fleet is waiting for its admission window.
 func (m *bottleneckMeter) noteCommit(c history.CommitReport, holds bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -41,8 +42,9 @@ func (m *bottleneckMeter) noteCommit(c history.CommitReport, holds bool) {
 	m.work += c.Work - c.LogWork
 }
 
-// endSecond decides. A fleet that is held while the relay has little to do waits for the log:
-// its commits are as large as they may be, or NATS syncs each of their batches.
+// endSecond determines the bottleneck of the past second. If publishers had to wait although
+// the relay was mostly idle, the durable log is the limit: either commits have reached their
+// maximum size, or NATS syncs each batch of a commit separately.
 func (m *bottleneckMeter) endSecond(stalled bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

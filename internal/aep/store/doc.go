@@ -1,45 +1,95 @@
-// Package store orders admitted events, has the hub insert them, and reads them back.
+// Package store puts admitted events in order, stores them, and has the hub insert them into
+// memory. It also reads them again for subscribers that resume and for lists of sessions.
 //
-// A [Store] has one of two backends. memoryStore (memory.go) ingests on the submitter's
-// loop, normally before Submit returns. journalStore (journal.go) hands events to the
-// history, whose goroutine ingests all nodes' events in the history's order (sink.go).
-// Either tells the [Submitter] when its events are stored.
+// # The problem
 //
-// Ingest waits for loops that are half a window behind, but never for a consumer
-// (R425; ingest.go). With a history, or while several fleets publish, each fleet has an
-// admission window, which keeps its backlog short (admission.go). sizing.go explains its size.
-// A socket's routine event may wait to share a commit (shared.go).
+// Subscribers get their events from the engine's log, a ring buffer in memory that every event
+// loop reads. (The range of entries that it still has is called the live window.) Publishers
+// can be much faster than the loops or the disk. An append must not overwrite what a loop has
+// not read, and one fleet's backlog must not delay another fleet's urgent event, such as an
+// agent's question to a person. With a history, the durable log on disk or in NATS, an event
+// must also be stored before anybody sees it, and all nodes must apply events in one order.
 //
-// A subscription with a cursor has a [Reader], which reads the backend's past until its
-// place is in the live window: the history in jobs (past_journal.go), or the buffers
-// (past_memory.go). Lists of sessions read through the backend too (queries.go).
+// # How it works
 //
-// The sink leaves summaries, totals and ids to package derived, and tells it of each start,
-// record and loss. After a start from a checkpoint it refills the buffers itself, because
-// that needs room in the live window (refill.go). Reads of summaries that are not in memory
-// run in their fleets' turns (recall.go, owners.go).
+// Package aepserver validates an event, checks it with hub.Admit, and calls [Store.Submit]. A
+// [Store] has one of two backends:
 //
-// It knows no route and parses no request. A Reader holds its peer, to wake it and to send
-// its place. [Hooks] has the two things that the store needs of the server.
+//	Submit --> admission window --+--> memoryStore --------------------------+
+//	                              |                                          v
+//	                              +--> journalStore --> history --> sink --> ingest
+//	                                                       ^                 |
+//	                                 other nodes' events --+                 v
+//	                    the loops <-- wake <-- the engine's log <------ hub.Insert
 //
-// Thread rule: a [Worker] and a Reader belong to their loop. Any goroutine may use a
-// Store, unless a method says otherwise.
+// The path of a submission is:
 //
-// Invariants:
+//	wait until the fleet's admission window has room (admission.go)
+//	without a history:
+//		ingest each event on the submitter's loop, normally at once (memory.go)
+//	with a history:
+//		queue the events in the journal, which commits them (journal.go)
+//		the journal passes all nodes' stored events to the sink, in order
+//		the sink ingests each of them, on the journal's goroutine (sink.go)
+//	wake the loops, and tell the Submitter that its events are stored
 //
-//   - STORE-1: with a history, a stored event reaches memory only through the sink, also on the
-//     node that took it. So every node has the log's order, and no subscriber sees an event
-//     that the log has refused.
-//   - STORE-2: ingest overtakes no loop. It reserves room first, and leaves half of the live
-//     window to members that catch up.
-//   - STORE-3: with a history, the live window is in the order of places, so that a Reader can
-//     find its cursor there. Rows have no place of their own, and take that of the last event.
-//   - STORE-4: no peer takes a read-back for live events. A reset ends all peers first, and
-//     admits none until the read-back is over.
-//   - STORE-5: no cursor passes a loss unnoticed. The readers that a hole or a damaged batch
-//     concerns are ended before the next event, and get the gap when they resume.
-//   - STORE-6: a recall never overlaps the applying of a record, which could begin a second
-//     summary of the same session (DERIVED-5). Both hold applied.mu.
+//	to ingest an event: (ingest.go)
+//		wait while any loop has half of the log still to read
+//		hub.Insert: update the session's summary, append to its buffer and to the log
+//
+// So ingest waits for the loops, but never for a consumer (R425).
+//
+// # Overload
+//
+// With a history, or while several fleets publish, each fleet has an admission window: a limit
+// on its events that are admitted but not yet matched against the subscriptions by every loop.
+// It keeps the backlog in the publishers' sockets, where it delays nobody else. window.go has
+// the rules, sizing.go explains the size, and noisy.go finds fleets that publish far more than
+// the others.
+//
+// # Group commit
+//
+// Each commit costs a sync of the disk. So a socket's routine event may wait briefly to share
+// a commit with others, unless a publisher or a subscriber would notice (shared.go).
+//
+// # Resuming from a cursor
+//
+// A cursor names a position in the history, which the code also calls a place. A subscription
+// that starts at a cursor has a [Reader]. It supplies older events until it reaches the live
+// window: from the history, in background jobs (past_journal.go), or else from the session
+// buffers (past_memory.go). Lists of sessions read through the backend too (queries.go).
+//
+// # Recovery
+//
+// At a start, or when the history is replaced, the sink empties memory and applies the history
+// again. It leaves the summaries, usage totals and OpenTelemetry ids to package derived, which
+// it tells of each start, record and loss. A checkpoint has no events, so after loading one the
+// sink refills the session buffers. It does that itself, because it needs room in the live
+// window (refill.go). Summaries that are not in memory are loaded on demand, and the fleets
+// take turns at that (summaries.go, owners.go).
+//
+// # Invariants
+//
+//   - STORE-1: with a history, a stored event reaches memory only through the sink, even on the
+//     node that received it. So every node has the history's order, and no subscriber sees an
+//     event that the history has refused.
+//   - STORE-2: ingest never overwrites an entry that a loop has not read. It reserves room
+//     first, and leaves half of the live window to subscribers that are catching up.
+//   - STORE-3: with a history, the live window is sorted by cursor, so that a Reader can find
+//     its cursor there. Rows (changes of the session list) are not in the history, and borrow
+//     the cursor of the event before them.
+//   - STORE-4: no client receives recovered events as live ones. A reset disconnects all
+//     clients first, and none is accepted until recovery is over.
+//   - STORE-5: no cursor passes a loss unnoticed. The readers affected by a hole or a damaged
+//     batch are disconnected before the next event, and get a gap notice when they resume.
+//   - STORE-6: loading a summary on demand never overlaps with applying a record, which could
+//     start a second summary of the same session (DERIVED-5). Both hold applied.mu.
+//
+// A [Worker] and a Reader belong to their loop. Any goroutine may use a Store, unless a method
+// says otherwise.
+//
+// The package knows no route and parses no request. A Reader refers to its connection only to
+// wake it and to send it cursors. [Hooks] has the two things that the store needs of the server.
 //
 // The contracts are docs/protocols/history.md and cursor.md.
 package store

@@ -9,9 +9,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// This file finds the data of a fleet's former owner on a relay that has missed the erasure (R3921).
+// A fleet's name can be erased and then given to a new owner. This file finds the former
+// owner's data on a relay that has missed the erasure, so that it is not served to the new
+// owner (R3921).
 
-// Where such data can be, in the words of the log.
+// The places where such data can be, worded for log messages.
 const (
 	inEvents    = "its events"
 	inSummaries = "the summaries of its sessions"
@@ -20,8 +22,9 @@ const (
 
 var errRestoring = errors.New(RestoringReason)
 
-// FindFleet returns where the store holds data that a fleet has stored up to a time, or "".
-// It asks memory first, so a node that is cut off from its history can usually tell. It blocks.
+// FindFleet reports whether the store has data that the named fleet stored at or before until.
+// It returns a description of where that data is, or "" if there is none. It looks in memory
+// first, so a node that cannot reach its history can usually still answer. It blocks.
 func (s *Store) FindFleet(name string, until time.Time) (place string, err error) {
 	if s.Restoring() {
 		return "", errRestoring
@@ -83,16 +86,19 @@ func (e *eventSearch) Event(r *history.Record) (more bool) {
 // Gap does nothing, because no reader gets what is missing.
 func (*eventSearch) Gap(history.Gap, history.Cursor) {}
 
-// beforeEvents precedes a fleet's events from one batch. A node that was cut off gets a former
-// owner's events late, and the erasure only after them. The next owner's readers end first.
+// beforeEvents is called before a fleet's events from one batch are applied. A node that was
+// disconnected from the cluster can receive a former owner's events late, and the marker of
+// their erasure only after them. If these events are that old, it disconnects the fleet's
+// readers first, because they belong to the new owner.
 func (k *sink) beforeEvents(f *hub.Fleet, millis int64) {
-	// The checks wait for the end of a read-back.
+	// During recovery there are no readers, and the checks for old data run once it is over.
 	if f.NoteStored(millis) && !k.s.Restoring() && k.s.hub.Auth.NoteData(f.Name, inEvents, time.UnixMilli(millis)) {
 		k.endPeers(peersOf(f))
 	}
 }
 
-// afterBucket looks for a former owner's totals, which the bucket may have without their events.
+// afterBucket runs after a sync with the cluster's key-value bucket. It looks for usage totals
+// of a fleet's former owner, which the bucket can still have after their events are gone.
 func (k *sink) afterBucket() {
 	h := k.s.hub
 	for name, erased := range h.Auth.ErasedNames() {
@@ -102,7 +108,8 @@ func (k *sink) afterBucket() {
 	}
 }
 
-// beforeIngest is beforeEvents without a history.
+// beforeIngest does the work of beforeEvents on a relay without a history: it records when a
+// fleet stored its first event.
 func (m memoryStore) beforeIngest(f *hub.Fleet) {
 	if f.FirstStored() != 0 {
 		return

@@ -18,9 +18,10 @@ var (
 	ErrErased = errors.New("the fleet was erased")
 )
 
-// Erase ends the fleet of that name on every node, whether or not this one knows it (R3540).
-// It blocks, and returns JSON members as Delete does. After an error the fleet may be erased
-// all the same, and the call can be repeated.
+// Erase deletes the named fleet and its data on every node, whether or not this node knows the
+// fleet (R3540). It blocks. Like Delete, it returns the JSON members that tell the client when
+// the events leave the disk. After an error the fleet may have been erased anyway, and the
+// call is safe to repeat.
 func (s *Store) Erase(name string) (members string, err error) {
 	if name == "" || name == auth.DefaultFleet {
 		return "", ErrDefaultFleet
@@ -33,7 +34,8 @@ func (s *Store) Erase(name string) (members string, err error) {
 
 func (m memoryStore) erase(name string) (string, error) {
 	m.s.hub.EraseFleet(name, time.Now(), func(f *hub.Fleet) {
-		// Also a loop without connections may be inserting the rest of a request.
+		// Wait for every loop. Even one without connections may still be inserting the rest of
+		// a request.
 		for _, w := range m.s.workers {
 			m.s.endPeersOn(w, peersOf(f))
 		}
@@ -45,7 +47,9 @@ func (js journalStore) erase(name string) (string, error) {
 	if err := js.j.Erase(name); err != nil {
 		return "", err
 	}
-	// If all nodes died now, the marker could expire, and the bucket's totals would not.
+	// Record the erasure in the cluster's key-value bucket before confirming it. If all nodes
+	// died now, the erasure marker could expire from the stream, while the fleet's usage
+	// totals would stay in the bucket.
 	ctx, cancel := context.WithTimeout(context.Background(), history.DefaultWait)
 	defer cancel()
 	if err := js.s.derived.ShareErasures(ctx); err != nil {

@@ -10,9 +10,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// Ingest appends a new entry of fleet f to the log and, if it is an ordinary event,
-// atomically to its session's buffer (R141 to R144). It returns false if the
-// log has no room. The caller must ring afterwards. Any goroutine.
+// Ingest appends a new entry of fleet f to the log and, if it is an ordinary event, atomically
+// to its session's buffer (R141 to R144). It returns false if the log has no room. The caller
+// must call Wake afterwards. Any goroutine.
 func (s *Store) Ingest(f *hub.Fleet, e *stream.Entry) bool {
 	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)), f.CurrentStamp())
 }
@@ -28,10 +28,12 @@ func (s *Store) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key, stam
 	return true
 }
 
-// reserve reports whether size more bytes fit in the log without overtaking a
-// loop that follows it: ingest waits for loops, never the reverse. Half the
-// window is kept for members that are catching up. Concurrent ingests count
-// too. An event of any size fits once all loops have read everything.
+// reserve reserves size bytes in the in-memory log, and reports whether they fit. The log is a
+// ring buffer, so an append must not overwrite entries that a loop has not read: ingest waits
+// for the loops, never the reverse. Unread entries may fill only half of the log, which leaves
+// the other half to subscribers that are catching up. Reservations of concurrent calls count
+// too. An event of any size fits once all loops have read everything. After a success, the
+// caller subtracts size from s.reserved when it has appended.
 func (s *Store) reserve(size int64) bool {
 	ahead := s.reserved.Add(size)
 	entries, bytes := s.hub.Events.Capacity()
@@ -39,7 +41,8 @@ func (s *Store) reserve(size int64) bool {
 	fits := func(at stream.Pos, passed int64) bool {
 		return int64(next-at) < int64(entries/2) && total-passed+ahead <= max(bytes/2, size)
 	}
-	// Loops only move forward, so an old reading is safe and usually enough.
+	// Loops only move forward, so their positions from an earlier call are a safe lower bound.
+	// That is usually enough, and saves asking each loop.
 	if fits(stream.Pos(s.slowestAt.Load()), s.slowestPassed.Load()) {
 		return true
 	}
@@ -54,7 +57,7 @@ func (s *Store) reserve(size int64) bool {
 		slowestAt, slowestPassed = min(slowestAt, at), min(slowestPassed, passed)
 		if !fits(at, passed) {
 			room = false
-			w.Loop().Ring() // it may be asleep, with no match in what it has not read
+			w.Loop().Ring() // it may be asleep, because none of its unread events matches
 		}
 	}
 	s.slowestAt.Store(uint64(slowestAt))
@@ -78,7 +81,8 @@ func (s *Store) HasRoom() bool {
 // after ingest.
 func (s *Store) Wake() { s.waker.Ring() }
 
-// roomRetry is how often a loop polls for room in the log.
+// roomRetry is how often a waiting publisher polls for room in the log. Polling is only the
+// fallback: a loop that makes progress normally resumes publishers at once.
 const roomRetry = 50 * time.Millisecond
 
 // WhenRoom calls f on w's loop once the log has room. Loop only.
@@ -107,7 +111,8 @@ func (s *Store) onProgress() {
 		if !w.waits.Load() {
 			continue
 		}
-		// A full mailbox does no harm: the loop's own timer looks again.
+		// If the loop's mailbox is full, the error does no harm: the loop's retry timer checks
+		// again.
 		_ = w.Loop().Post(func() { s.resumeWaiting(w) })
 	}
 }
@@ -132,8 +137,9 @@ func (s *Store) resumeWaiting(w *Worker) {
 	}
 }
 
-// storedAt returns when an entry was stored, in Unix milliseconds. Without a history
-// it may be a second early, because reading the clock would slow ingest.
+// storedAt returns when an entry was stored, in Unix milliseconds. Without a history it uses a
+// clock that is updated once a second, so the result may be a second early. Reading the real
+// clock for each event would slow ingest.
 func (s *Store) storedAt(e *stream.Entry) int64 {
 	if millis := entry.PlaceAfter(e).Time; millis != 0 {
 		return millis
@@ -154,7 +160,8 @@ func (s *Store) Matched(below stream.Pos) bool {
 	return false
 }
 
-// AppendRows appends entries of an entry.Row while the window has room, and returns the others.
+// AppendRows appends changes of the session list (entries that hold an entry.Row) to the log
+// for as long as it has room. It returns the entries that did not fit.
 func (s *Store) AppendRows(list []*stream.Entry) []*stream.Entry {
 	s.applied.mu.Lock()
 	defer s.applied.mu.Unlock()

@@ -8,8 +8,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// journalStore is the store of a relay with a history. The journal appends
-// events to the durable log, and its sink ingests them from there (R803).
+// journalStore is the backend of a relay with a history. The journal appends events to the
+// durable log, and then passes what is stored to the sink, which inserts it into memory
+// (R803).
 type journalStore struct {
 	s *Store
 	j *history.Journal
@@ -41,9 +42,9 @@ func (js journalStore) CatchUp(done func(error)) {
 // Submit does not wait for the append. It fails at once if the journal is full
 // (R807).
 //
-// A request can time out and be told so. A socket's event cannot: later events of the
-// socket would still be stored, and leave a hole in their session. So it is enqueued
-// without a deadline.
+// An HTTP request may time out in the journal's queue, because its client is told. A socket's
+// event must not: later events of the socket would still be stored, and leave a hole in their
+// session. So it is enqueued without a deadline.
 func (js journalStore) Submit(sub Submission) Progress {
 	p := sub.Worker.newPending(js, &sub)
 	waits := sub.MayWait && !js.s.IsShut()
@@ -66,8 +67,9 @@ func (js journalStore) Submit(sub Submission) Progress {
 		err = js.j.SubmitFrom(from, p.records, p.done)
 	}
 	if err != nil {
-		// The window has counted these events. Unless it learns that they will never reach the
-		// log, it keeps that much of the fleet's room closed for good.
+		// The admission window has already counted these events. It must learn that they will
+		// never reach the log, or that much of the fleet's window would stay occupied for
+		// ever.
 		js.s.settle(sub.charge)
 		js.s.releaseHeld()
 		p.err = err
@@ -75,14 +77,15 @@ func (js journalStore) Submit(sub Submission) Progress {
 		return Finished
 	}
 	if sub.Pipelined && !waits {
-		// Enqueue starts no commit. RequestCommit does, once the loop has read what else is at hand.
+		// Enqueue does not start a commit. RequestCommit starts one after the loop has read
+		// the other input that is ready.
 		js.RequestCommit(sub.Worker)
 	}
 	return Queued
 }
 
-// RequestCommit flushes the journal after the loop's current reads, so that a burst forms one
-// batch even if it takes several reads.
+// RequestCommit flushes the journal once the loop has finished its current round of socket
+// reads. That way a burst of events forms one batch even if it takes several reads.
 func (js journalStore) RequestCommit(w *Worker) {
 	if w.flushDue {
 		return
@@ -94,8 +97,8 @@ func (js journalStore) RequestCommit(w *Worker) {
 	})
 }
 
-// Delete appends a marker, even for a session that memory no longer holds. Every relay
-// drops the session when it reads the marker.
+// Delete appends a deletion marker to the history, even for a session that is no longer in
+// memory. Every relay drops the session when it reads the marker.
 func (js journalStore) Delete(f *hub.Fleet, session string, done func(string, error)) error {
 	marker := []history.Record{{Kind: history.KindDelete, Fleet: f.Name, Session: session}}
 	return js.j.Submit(marker, func(err error) { done(erasure(js.j.State(), time.Now()), err) })

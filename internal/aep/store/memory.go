@@ -13,7 +13,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// clockEvents is how many events are ingested between two readings of the clock.
+// clockEvents is how many events are ingested between two checks of the time budget. Reading
+// the clock for each event would slow ingest.
 const clockEvents = 16
 
 // ErrInternal says that a panic has stopped a submission or a query.
@@ -34,14 +35,14 @@ func (m memoryStore) Delete(f *hub.Fleet, session string, done func(string, erro
 	return nil
 }
 
-// Submit ingests what fits now and the rest later, even if the publisher
-// disconnects meanwhile (R71, R79).
+// Submit ingests as many events as the log and the loop's time budget allow. It ingests the
+// remaining ones later, even if the publisher disconnects meanwhile (R71, R79).
 func (m memoryStore) Submit(sub Submission) Progress {
 	n, full, err := m.ingestSome(sub.Worker.Loop(), &sub)
 	m.s.ingested.Add(int64(n))
 	if sub.Pipelined {
-		// Ring once per read. Otherwise another loop would start on the first event
-		// and need an extra write for each consumer.
+		// Wake the loops once per socket read, not once per event. Otherwise another loop
+		// would start on the first event, and need an extra write for each consumer.
 		sub.Worker.AfterInput(sub.Worker.wakeLoops)
 	} else {
 		m.s.Wake()
@@ -108,8 +109,8 @@ type entryRun struct {
 	keys    [session.WarmEntries]session.Key
 }
 
-// prepare makes the entries and keys of as many events as fit, and announces them to
-// the buffers.
+// prepare builds the entries and dedupe keys of as many events as fit into r. It then has the
+// session buffers prefetch the memory that inserting them will touch.
 func (r *entryRun) prepare(f *hub.Fleet, events []*aep.Event) {
 	n := min(len(events), len(r.entries))
 	for i, ev := range events[:n] {
@@ -120,5 +121,5 @@ func (r *entryRun) prepare(f *hub.Fleet, events []*aep.Event) {
 	}
 }
 
-// RequestCommit does nothing, because nothing waits for a commit.
+// RequestCommit does nothing, because without a history there are no commits.
 func (memoryStore) RequestCommit(*Worker) {}

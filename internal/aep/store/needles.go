@@ -17,8 +17,10 @@ const (
 	maxNeedleFilterBytes = 4 << 10
 )
 
-// needles are strings that a filter's events have in their text: one of each set. Searching
-// for them is several times quicker than parsing (R3114). The zero value rules out nothing.
+// needles is a quick prefilter for stored events. It holds sets of substrings, and the JSON
+// text of any event that matches the filter contains at least one substring from each set.
+// Searching for them is several times faster than parsing the event (R3114). The zero value
+// rules out nothing.
 type needles [][][]byte
 
 func needlesOf(f *aep.Filter) (n needles) {
@@ -36,7 +38,8 @@ func needlesOf(f *aep.Filter) (n needles) {
 	return n
 }
 
-// needleSet returns nil if an event can pass a test without having one of its values as written.
+// needleSet returns the substrings for a filter's test of one attribute. It returns nil if an
+// event could pass the test without containing any of the values literally.
 func needleSet(name string, values []any) (set [][]byte) {
 	if name == "severity" || name == "capture" { // they have defaults
 		return nil
@@ -61,7 +64,8 @@ func (n needles) ruleOut(text []byte) bool {
 	has := func(needle []byte) bool { return bytes.Contains(text, needle) }
 	for _, set := range n {
 		if !slices.ContainsFunc(set, has) {
-			// Only these two escapes can stand for a character of a needle.
+			// The text may still contain a needle in escaped form. Only these two JSON escapes
+			// can stand for a character of a needle.
 			return !has([]byte(`\u00`)) && !has([]byte(`\/`))
 		}
 	}

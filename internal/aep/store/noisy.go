@@ -9,18 +9,21 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
-// A fleet is noisy if its recent events are at least noisyEvents, and noisyFactor times the
-// average of the other fleets that publish (R1804).
+// A fleet is noisy if its count of recent events is at least noisyEvents, and at least
+// noisyFactor times the average of the other fleets that publish (R1804). The minimum exempts
+// a small burst, which cannot delay others much. The factor exempts fleets that are about
+// equally busy.
 const (
 	noisyEvents = 2 * minWindow
 	noisyFactor = 4
 )
 
-// noiseDetector compares the fleets' recent events, and knows which of them are noisy. Its methods that
-// end in Locked need the window's lock. Any goroutine.
+// noiseDetector finds the noisy fleets: those that have recently published far more events
+// than the others. Their deliveries get a lower priority. Methods that end in Locked need the
+// lock of the window that they are given. Any goroutine.
 type noiseDetector struct {
 	// Atomic.
-	events, fleets atomic.Int64 // the sum of the windows' recent, and how many have any
+	events, fleets atomic.Int64 // the sum of all windows' recent events; how many windows have any
 	noisy          atomic.Pointer[[]entry.FleetKey]
 
 	mu sync.Mutex // held while noisy is replaced; taken after a window's
@@ -66,7 +69,8 @@ func (d *noiseDetector) judgeLocked(g *admissionWindow) {
 	d.noisy.Store(&keys)
 }
 
-// isNoisy implements fanout.Set.IsFlood. Commands and their acknowledgements keep their priority.
+// isNoisy tells the fan-out whether an entry comes from a noisy fleet, and so loses its
+// priority. Commands and their acknowledgements never do, but questions can.
 func (d *noiseDetector) isNoisy(e *stream.Entry) bool {
 	keys := d.noisy.Load()
 	if keys == nil || len(*keys) == 0 {

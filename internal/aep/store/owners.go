@@ -7,11 +7,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// ownersPerTurn is how many owners are read before other fleets get their turn.
+// ownersPerTurn is how many owners one job reads from disk before other fleets get their turn.
 const ownersPerTurn = 256
 
-// OwnersToLoad returns the names whose owners decide the admission of events, but may be only
-// in the catalog (R1716). It is nearly always empty.
+// OwnersToLoad returns the sessions whose owners must be read from disk before the events can
+// be admitted. Admission needs each session's owner, but a summary that has left memory is
+// only in the checkpoint's catalog (R1716). The result is nearly always empty.
 func OwnersToLoad(f *hub.Fleet, events ...*aep.Event) (names []string) {
 	if !f.HasOwners() {
 		return nil
@@ -27,8 +28,9 @@ func OwnersToLoad(f *hub.Fleet, events ...*aep.Event) (names []string) {
 	return slices.Compact(names)
 }
 
-// LoadOwners reads the owners of some sessions from the catalog, in the fleet's turn. It
-// calls done on any goroutine, but not before it returns, and does not block.
+// LoadOwners reads the owners of the named sessions from the catalog, in the background and
+// taking turns with other fleets' reads. It does not block. It calls done on another
+// goroutine, never directly.
 func (s *Store) LoadOwners(f *hub.Fleet, names []string, done func(error)) {
 	var step func()
 	next := func() {

@@ -15,17 +15,19 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// A page ends inside a batch once it has maxPageBytes. Most pages end earlier, after
-// a batch. A stalled reader keeps its page, so pages get only minPageBytes while
-// all together have more than pagesBytes.
+// A page is the frames that one reader gets from the history at a time. Most pages end with a
+// stored batch, but a page that reaches maxPageBytes ends inside one. A stalled reader keeps
+// its page in memory, so new pages are limited to minPageBytes while all pages together take
+// more than pagesBytes.
 const (
 	maxPageBytes = 1 << 20
 	minPageBytes = 16 << 10
 	pagesBytes   = 64 << 20
 )
 
-// A page with less than minPageBytes goes on to further jobs for pageWait, or for
-// emptyPageWait while it would carry only its cursor.
+// While a page has less than minPageBytes, further read jobs add to it before it is sent. That
+// goes on for at most pageWait, or for emptyPageWait while the page has no events and would
+// carry only a cursor.
 const (
 	pageWait      = 500 * time.Millisecond
 	emptyPageWait = 10 * time.Second
@@ -39,9 +41,9 @@ type pageBuffer [256 << 10]byte
 
 var pageBuffers = sync.Pool{New: func() any { return new(pageBuffer) }}
 
-// window says which part of the history the live window has without a hole: all
-// that follows floor is there from position from on, unless it has been trimmed.
-// Immutable.
+// window says which part of the history is also in the in-memory log, without holes. Every
+// event after the history cursor floor is in that log at position from or later, unless the
+// log has since overwritten it. Immutable.
 type window struct {
 	from  stream.Pos
 	floor history.Cursor
@@ -51,7 +53,8 @@ func (js journalStore) Head() history.Cursor { return js.j.Head() }
 
 func (journalStore) CursorOf(e *stream.Entry) history.Cursor { return entry.PlaceAfter(e) }
 
-// locate searches the live window, whose entries are in the order of their places.
+// locate implements backend.locate with a binary search. That works because the entries of the
+// in-memory log are in the order of their history cursors.
 func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
 	w, log := js.s.window.Load(), js.s.hub.Events
 	if (at.Kind != history.AtRecord && at.Kind != history.AtStart) || at.Before(w.floor) {
@@ -59,7 +62,8 @@ func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
 	}
 	checked = checked || at == js.Head()
 	lowest, overtaken := max(log.Oldest(), w.from), false
-	// The search visits both neighbours of the place, so it meets the place's batch.
+	// A binary search visits the entries on both sides of its result. So it sees an entry of
+	// the cursor's batch, whose id validates the cursor.
 	i := sort.Search(int(log.Next()-lowest), func(i int) bool {
 		e, err := log.At(lowest + stream.Pos(i))
 		if err != nil {
@@ -78,9 +82,9 @@ func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
 	return lowest + stream.Pos(i)
 }
 
-// job runs f, which may read the log, in its fleet's turn. With barrier, it first
-// waits until this node has all that any node has acknowledged. f gets an error
-// instead if it cannot run.
+// job schedules f as a background read of the history, taking turns with other fleets. If
+// barrier is set, it first waits until this node has applied every event that any node has
+// acknowledged. If the job cannot be scheduled, f is called with the error.
 func (js journalStore) job(fleet string, barrier bool, f func(context.Context, error)) {
 	schedule := func(err error) {
 		if err == nil {
@@ -97,12 +101,13 @@ func (js journalStore) job(fleet string, barrier bool, f func(context.Context, e
 	}
 }
 
-// journalPast reads the history, a page at a time. It asks for the next page
-// only when the socket has taken the last. Owned by its loop.
+// journalPast reads the history for a Reader, one page of frames at a time. It asks for the
+// next page only when the socket has taken the previous one, so a slow consumer holds at most
+// one page. Owned by its loop.
 type journalPast struct {
 	js      journalStore
 	reader  *history.Reader // owned by the job while there is one
-	trimmed bool            // likewise: no event was sent since the last gap of that reason
+	trimmed bool            // likewise; no event was sent since the last "trimmed" gap
 	page    *logPage        // nil while a job runs
 	retry   loop.Timer
 	needles func() needles // of the filter; a reader that finds all in the cache needs none
@@ -155,12 +160,15 @@ func (p *journalPast) more(r *Reader) {
 	}
 }
 
-// isOver reports whether a reader at a valid place needs no more of the history. Any goroutine.
+// isOver reports whether a reader at a valid cursor can stop reading the history, because its
+// finite replay is complete or the in-memory log has the rest. Any goroutine.
 func (p *journalPast) isOver(r *Reader, at history.Cursor) bool {
 	return r.endsAt(at) || p.js.locate(at, true) != 0
 }
 
-// take continues the reader after a job. What a failed job has read is valid too.
+// take gives a finished page to its reader, on the reader's loop. If the job failed, the
+// frames that it had read are still valid and are sent. If there are none, the read is
+// retried.
 func (p *journalPast) take(r *Reader, page *logPage, failed bool) {
 	r.s.pageBytes.Add(-int64(page.counted))
 	if r.s.timeOf(r.at) > 0 { // the start of the log has no time, so the page's end stands for it
@@ -198,11 +206,11 @@ type logPage struct {
 
 	bytes   []byte
 	limit   int
-	counted int   // its part of the store's pageBytes
+	counted int   // how much it has added to Store.pageBytes
 	ends    []int // of the frames that are not sent yet
 	sent    int
 	at      history.Cursor // after the page
-	told    history.Cursor // the last one that a frame has
+	told    history.Cursor // the last cursor that a frame has sent to the client
 }
 
 // schedule asks for the page's next job, unless there is an error.
@@ -216,8 +224,9 @@ func (p *logPage) schedule(err error) {
 	}
 }
 
-// run is a job. A page with little in it goes straight on to another, because the way through
-// the loop and the socket costs more than passing many blocks.
+// run is the background job that fills the page. If the page is still nearly empty afterwards,
+// run schedules another job at once. A round trip through the loop and the socket would cost
+// more than skipping many more blocks of events that do not match.
 func (p *logPage) run(ctx context.Context) {
 	failed, goesOn := true, false // also after a panic
 	defer func() {
@@ -251,7 +260,8 @@ func (p *logPage) run(ctx context.Context) {
 	goesOn = !end && len(p.bytes) < minPageBytes && time.Since(p.began) < wait && !p.past.isOver(p.r, p.at)
 }
 
-// count adds the page's memory to that of all pages, until the loop takes it.
+// count adds the page's memory to the total of all pages, where it stays until the loop takes
+// the page.
 func (p *logPage) count() {
 	p.r.s.pageBytes.Add(int64(cap(p.bytes) - p.counted))
 	p.counted = cap(p.bytes)
@@ -306,7 +316,7 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 	return len(p.bytes) < p.limit
 }
 
-// rulesOut reports whether it is plain without parsing that the filter rejects an event.
+// rulesOut reports whether the filter certainly rejects an event, without parsing the event.
 func (p *logPage) rulesOut(rec *history.Record) bool {
 	if named := p.r.filter.Sessions(); len(named) > 0 && len(named) <= maxNeedles {
 		return !slices.Contains(named, rec.Session)

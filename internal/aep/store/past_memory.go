@@ -11,8 +11,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// cursorAt returns the place after a position of this run. Its time is the run's
-// start, from which a relay with a history would go on.
+// cursorAt returns the cursor that follows log position p, on a relay without a history. The
+// cursor's time is when this process started. If the client later brings the cursor to a relay
+// with a history, that relay resumes from that time.
 func (m memoryStore) cursorAt(p stream.Pos) history.Cursor {
 	return history.Cursor{Kind: history.InMemory, Batch: uint64(p), Time: m.s.hub.Started.UnixMilli(), Log: m.s.boot.Load().hash}
 }
@@ -20,7 +21,7 @@ func (m memoryStore) cursorAt(p stream.Pos) history.Cursor {
 func (m memoryStore) Head() history.Cursor                    { return m.cursorAt(m.s.hub.Events.Next() - 1) }
 func (m memoryStore) CursorOf(e *stream.Entry) history.Cursor { return m.cursorAt(e.Pos()) }
 
-// knows reports whether at is a place in this run.
+// knows reports whether this process has issued the cursor at.
 func (m memoryStore) knows(at history.Cursor) bool {
 	return at == m.cursorAt(stream.Pos(at.Batch)) && stream.Pos(at.Batch) < m.s.hub.Events.Next()
 }
@@ -37,11 +38,11 @@ func (m memoryStore) locate(at history.Cursor, _ bool) stream.Pos {
 type memoryPast struct {
 	m      memoryStore
 	frame  []byte         // to send next
-	merge  *session.Merge // nil while it rests
+	merge  *session.Merge // nil between two passes over the buffers
 	before stream.Pos     // where merge ends
 	fleets []*hub.Fleet
 	opened bool // merge has opened its sessions, and checkUnlisted has followed
-	quiet  bool // a gap would be the second in a row, or precede the oldest event
+	quiet  bool // send no gap: it would repeat the last one, or precede the oldest event
 }
 
 func (m memoryStore) past(*Reader) past { return &memoryPast{m: m} }
@@ -70,7 +71,8 @@ func (p *memoryPast) more(r *Reader) {
 	r.checked = true
 }
 
-// checkUnlisted reports the losses that a Merge does not know of.
+// checkUnlisted sends a gap notice if the buffers have lost events after the reader's cursor
+// in a way that the merge cannot see, such as by forgetting a whole session.
 func (p *memoryPast) checkUnlisted(r *Reader) {
 	if slices.ContainsFunc(p.fleets, func(f *hub.Fleet) bool {
 		return uint64(f.LastUnlistedLoss()) > r.at.Batch
@@ -108,7 +110,8 @@ func (p *memoryPast) next(r *Reader) (step fanout.Step, exhausted bool) {
 		r.at = p.m.cursorAt(p.before - 1)
 		p.frame = entry.AppendCursor(nil, r.wire, r.at)
 	case found.Gap:
-		// A deleted session is no gap. One that was forgotten meanwhile is.
+		// A session that was deleted on purpose is not reported as a gap. A session that the
+		// buffers have forgotten meanwhile is.
 		knows := func(f *hub.Fleet) bool { return f.Buffers.Knows(found.Session) }
 		if found.Session == "" || slices.ContainsFunc(p.fleets, knows) {
 			p.gap(r)

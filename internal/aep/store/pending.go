@@ -8,12 +8,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// maxSparePending is about the events of two full commits. They take 450 KB.
+// maxSparePending bounds a loop's free list of pendingSubmissions. It is about the number of
+// events in two full commits, and they take 450 KB.
 const maxSparePending = 1024
 
-// pending is a submission on its way through the journal. Those of single events are used
-// again, so that a socket's event needs no memory of its own here. The journal's goroutine
-// has it from the submission until finish, and the loop before and after.
+// pendingSubmission is a submission that the journal has queued and not yet answered. Those
+// with a single event are reused through a free list, so that a socket's event needs no
+// allocation here. It belongs to the journal's goroutine from the submission until finish, and
+// to the loop before and after.
 type pendingSubmission struct {
 	// Set once.
 	worker *Worker
@@ -65,7 +67,7 @@ func (w *Worker) newPending(js journalStore, sub *Submission) *pendingSubmission
 	return p
 }
 
-// finish takes the journal's answer to the loop.
+// finish receives the journal's answer, and queues report to run on the submitter's loop.
 func (p *pendingSubmission) finish(err error) {
 	p.js.s.settle(p.sub.charge)
 	if endCursor := p.sub.EndCursor; err == nil && endCursor != nil && endCursor.Kind == 0 { // the batch was trimmed before it was read

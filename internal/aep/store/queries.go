@@ -13,16 +13,18 @@ import (
 // queryBackend is what lists of sessions and of their events need of a backend. Its
 // methods block, so call them off the loops.
 type queryBackend interface {
-	// InSteps calls step, in a fleet's turn, until it returns false.
+	// InSteps calls step repeatedly until it returns false, taking turns with other fleets'
+	// reads.
 	InSteps(fleet string, step func(context.Context) (more bool, err error)) error
-	// inBackground calls f in a fleet's turn, or fails if too much waits. It does not block.
+	// inBackground schedules f, which takes turns with other fleets' reads. It fails if too
+	// many jobs are waiting. It does not block.
 	inBackground(fleet string, f func()) error
 	// Since returns the period that begins at a time in Unix milliseconds.
 	Since(millis int64) Period
 	// EventsIn passes the stored events of a batch to visit, the last first. Call it in a step.
 	EventsIn(ctx context.Context, batch uint64, visit func(*history.Record)) error
 	// StoredEvents reads a session's stored events, the newest batch first. If it stops early,
-	// no batch above rest has an unread event.
+	// rest is the batch at which to continue: no later batch has an unread event.
 	StoredEvents(StoredEvents) (rest uint64, err error)
 }
 
@@ -41,7 +43,8 @@ type StoredEvents struct {
 	High    uint64         // the first batch to read; it may come from a node that is ahead
 	// Visit takes an event, and reports whether it counts.
 	Visit func(ev *aep.Event, after history.Cursor) bool
-	// Enough reports whether the events below a position are not wanted.
+	// Enough reports whether the caller can do without the events whose sequence is lower than
+	// below.
 	Enough func(below stream.Sequence) bool
 }
 

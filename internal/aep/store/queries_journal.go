@@ -42,8 +42,10 @@ func (js journalStore) StoredEvents(q StoredEvents) (uint64, error) {
 	return js.lookUp(q)
 }
 
-// lookUp stops once its caller has enough, and it has reached down to an event that is
-// above all that was stored before it.
+// lookUp reads a session's events from the history, the newest batch first. Events can be
+// stored out of sequence, so it may stop early only after it has read an event whose sequence
+// is known to be higher than all that were stored before it, and the caller wants nothing
+// lower.
 func (js journalStore) lookUp(q StoredEvents) (rest uint64, err error) {
 	x, ordered := q.Table.ExtentOf(q.Session)
 	if x.Forgotten >= max(js.j.First(), 1) {
@@ -74,8 +76,9 @@ func (js journalStore) lookUp(q StoredEvents) (rest uint64, err error) {
 	return rest, err
 }
 
-// inJobs calls step in jobs of the history, and waits until it returns false. A job
-// ends after a slice of time, so that other reads get their turn.
+// inJobs calls step in background jobs of the history until it returns false, and waits for
+// that. Each job ends after one time slice, so that other reads get their turn. For barrier,
+// see job.
 func (js journalStore) inJobs(fleet string, barrier bool, step func(context.Context) (more bool, err error)) (err error) {
 	for more := true; more && err == nil; barrier = false {
 		done := make(chan error, 1)

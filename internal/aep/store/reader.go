@@ -12,9 +12,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// Reader is a subscription that reads from a cursor (R830). It implements
-// fanout.Archive: it reads the store's past until its place is in the live window.
-// Owned by its loop.
+// Reader is a subscription that starts at a cursor (R830). It implements fanout.Archive: it
+// supplies older events, from the history or the session buffers, until its cursor reaches the
+// in-memory log and live delivery can take over. Owned by its loop.
 type Reader struct {
 	// Immutable after construction.
 	fanout.Cursor
@@ -31,24 +31,28 @@ type Reader struct {
 	ShowFleet bool           // as in the subscription's form
 
 	// Owned by the loop.
-	at      history.Cursor // while it reads the past: all up to here is in a step
+	at      history.Cursor // while it reads the past: Next has returned all events up to here
 	checked bool           // at is known to be a place in this log
 	first   []byte         // a frame to send before all else
 	past    past           // nil unless it reads the past
-	held    int            // its part of the store's pageBytes
+	held    int            // how much it has added to Store.pageBytes
 
 	// Atomic.
 	closed atomic.Bool // its jobs need not run
-	// readMillis is the time of the place that the jobs of an unfinished page have reached, or 0.
+	// readMillis is the storage time of the event that the jobs of an unfinished page have
+	// reached, or 0. It shows progress before the page is sent.
 	readMillis atomic.Int64
 }
 
-// past reads what precedes the live window. It moves its reader's place. Loop only.
+// past reads the events that are older than the in-memory log, and advances its Reader's
+// cursor. Loop only.
 type past interface {
-	// next takes a step. If resting is set instead, the reader's place is final for
-	// now, and the reader may go on in the window.
+	// next returns the next step for the fan-out. If exhausted is true instead, everything
+	// that was fetched has been returned. The reader's cursor is then up to date, and the
+	// reader may try to continue in the in-memory log.
 	next(*Reader) (step fanout.Step, exhausted bool)
-	// more is called after a rest if the window does not reach back far enough.
+	// more fetches further events. It is called when next is exhausted and the in-memory log
+	// does not reach back to the reader's cursor.
 	more(*Reader)
 }
 
@@ -115,7 +119,8 @@ func (r *Reader) Reopen(e *stream.Entry, undelivered bool) {
 	}
 }
 
-// placeAt returns the place after e, or where the past ended if e is nil.
+// placeAt returns the cursor that follows e. If e is nil, it returns the cursor at which
+// reading the past stopped.
 func (r *Reader) placeAt(e *stream.Entry) history.Cursor {
 	if e == nil {
 		return r.at
@@ -130,8 +135,9 @@ func (r *Reader) placeAt(e *stream.Entry) history.Cursor {
 // Keeps implements fanout.Archive.
 func (*Reader) Keeps(e *stream.Entry) bool { return entry.IsStored(e) }
 
-// SendPlace tells the peer how far it has been served, so that a narrow filter
-// does not fall behind the log. r may be nil.
+// SendPlace sends the client its current cursor. A client with a narrow filter gets few
+// events, so without this its cursor would grow old and could expire from the log. r may be
+// nil.
 func (r *Reader) SendPlace() {
 	if r == nil {
 		return

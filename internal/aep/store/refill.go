@@ -17,17 +17,22 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// refilling is what the buffers get back at a start.
+// refilling collects the events that are put back into the session buffers when the relay
+// starts from a checkpoint.
 type refilling struct {
 	k *sink
-	// found has the entries, the newest first. One without a fleet stands for a loss.
+	// found has the entries that were read, the newest first. An element without a fleet marks
+	// a place where events could not be read.
 	found []refilled
-	// partial has the fleets of which the buffers cannot tell what was left out.
+	// partial has the fleets that reached their byte limit during the refill. Their buffers
+	// cannot tell which events were left out.
 	partial map[*hub.Fleet]bool
-	// forgotten has, for a fleet, the latest write to a session that gets nothing back.
+	// forgotten has, for each fleet, the latest write to any session of which no event is
+	// restored.
 	forgotten map[*hub.Fleet]summary.Place
-	// evicted has the sessions that get only their last event. Under pressure, the buffers
-	// may keep them in place of others.
+	// evicted has the last events of the sessions that the buffers had evicted, which get only
+	// that event back. Under memory pressure, the buffers may keep these sessions and evict
+	// others.
 	evicted []refilled
 }
 
@@ -38,8 +43,9 @@ type refilled struct {
 	at    summary.Place
 }
 
-// refill gives the buffers the events that they held when the log ended with a batch. It
-// reads only those, and leaves the summaries alone (R1609).
+// refill restores the session buffers to what they held when upTo was the last batch of the
+// history. It reads only the events that the buffers need, and does not change the summaries
+// (R1609).
 func (k *sink) refill(ctx context.Context, upTo uint64) error {
 	r := refilling{k: k, partial: map[*hub.Fleet]bool{}, forgotten: map[*hub.Fleet]summary.Place{}}
 	var wants []*history.Want
@@ -86,14 +92,16 @@ func (r *refilling) noteForgotten(f *hub.Fleet) {
 
 func (r *refilling) noteLoss() { r.found = append(r.found, refilled{}) }
 
-// wantsOf asks for the latest sessions of a fleet. Each gets one event more than it can
-// keep, and those that were evicted get their last, so that the buffers know what they lack.
+// wantsOf returns the read requests for a fleet's most recent sessions. It asks for one event
+// more than each buffer can keep, and for the last event of each evicted session. From those
+// extra events the buffers learn that older ones are missing, so that replays report a gap.
 func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 	var writes []summary.LastWrite
 	forgotten, _ := f.Summaries.Each(new(aep.Filter), false, func(w summary.LastWrite) { writes = append(writes, w) })
 	slices.SortFunc(writes, func(a, b summary.LastWrite) int { return b.At.Compare(a.At) })
 	bounds := f.Buffers.Config()
-	// A summary that is newer than upTo may have displaced nobody until then.
+	// A session whose last write is after upTo may not have existed at upTo, and so may not
+	// have evicted another. Allow one more session for each of them.
 	held := bounds.Sessions + sort.Search(len(writes), func(i int) bool { return writes[i].At.Batch <= upTo })
 	most := held + derived.RememberedSessions*bounds.Sessions
 	if len(writes) > most || f.Summaries.HasCataloged() || forgotten > 0 {
@@ -119,7 +127,8 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 			if last := r.found[len(r.found)-1]; i >= held && last.entry != nil && last.entry.Seq > 0 {
 				r.evicted = append(r.evicted, last)
 			}
-			// A resend or a late event says nothing about how many the buffer has.
+			// Count only events that were stored in sequence. A resent or late event may not
+			// take a slot in the buffer.
 			if batch := record.After.Batch; batch >= extent.First && extent.InOrder(batch) {
 				left--
 			}
@@ -151,9 +160,12 @@ func (r *refilling) take(f *hub.Fleet, record *history.Record) int64 {
 	return int64(e.SizeBytes)
 }
 
-// rebuffer is Ingest for an event that the summaries and the ids already have.
+// rebuffer puts an event back into its session buffer and the log. Unlike Ingest, it leaves
+// the summaries and the OpenTelemetry ids alone, because the checkpoint already has the event.
+// It returns false if the log has no room.
 func (s *Store) rebuffer(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
-	// Two nodes may have stored the same record of an export, under two positions (R1229).
+	// Two nodes may have stored the same record of an OpenTelemetry export, each under its own
+	// sequence number. Keep only the first (R1229).
 	if summary.OriginOf(e.Session).CountsByID() && f.Buffers.Holds(e.Session, key) {
 		return true
 	}

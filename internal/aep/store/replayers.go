@@ -14,23 +14,24 @@ import (
 // maxReplayers bounds Replayers. Beyond it an arbitrary reader is forgotten.
 const maxReplayers = 1 << 14
 
-// replayerBytes is a reader in a map that is half empty.
+// replayerBytes estimates the memory of one reader, in a map that is half empty.
 const replayerBytes = 144
 
-// replayMemory is how long a replay is remembered after the first resume that it
-// affected. That resume may drop again, or be of another client that looks the
-// same. It is finite so that a client whose connections never last for a whole
-// replay makes progress in the end.
+// replayMemory is how long a replay is remembered after the first reconnect that it has
+// affected. The record is not dropped at once, because that connection may break too, or may
+// belong to another client that looks the same. It does expire, so that a client whose
+// connections never last for a whole replay makes progress in the end.
 const replayMemory = 5 * time.Minute
 
-// Replayers remembers the readers whose live stream began with a replay of
-// several sessions, one after the other. An id from such a replay looks like any
-// other, but says nothing of the sessions that were still to come (R276).
+// Replayers remembers the SSE clients whose stream began by replaying several sessions, one
+// session after another. If such a client reconnects with a Last-Event-ID from that replay,
+// the id looks like any other. But it does not mean that the client has all earlier events,
+// because some sessions had not been replayed yet (R276).
 //
-// EventSource does not depend on this: it repeats its from parameter, and
-// Last-Event-ID replays in arrival order. It protects a client that omits the
-// from parameter when it reconnects. Mistaking one reader for another only
-// causes repeated events. Any goroutine.
+// A browser's EventSource does not need this, because it repeats its from parameter, and a
+// replay for Last-Event-ID is in the order of arrival. This protects a client that omits the
+// from parameter when it reconnects. Mistaking one client for another only causes repeated
+// events. Any goroutine.
 type Replayers struct {
 	mu sync.Mutex
 	// Guarded by mu.
@@ -67,8 +68,8 @@ func (r *Replayers) Add(who Replayer, before stream.Pos) {
 	r.replays[who] = pastReplay{before: max(r.replays[who].before, before)}
 }
 
-// Covers reports whether the entry at p may have reached the reader in such a
-// replay. p is 0 for an entry that is not held.
+// Covers reports whether the client may have got the entry at p from a session-by-session
+// replay, and so may lack earlier entries. p is 0 if the relay no longer has the entry.
 func (r *Replayers) Covers(who Replayer, p stream.Pos, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,8 +96,9 @@ func (r *Replayers) Bytes() int64 {
 	return int64(len(r.replays)) * replayerBytes
 }
 
-// TrimTo forgets the readers with the oldest replays until about that many bytes are left.
-// Any reader may then be one of them, so none misses an event.
+// TrimTo forgets the clients with the oldest replays until about that many bytes are left. It
+// merges them into one record that applies to every client, so forgetting can cause repeated
+// events but no missed ones.
 func (r *Replayers) TrimTo(bytes int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

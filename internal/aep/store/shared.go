@@ -9,23 +9,27 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// busyStreak is how many events in a row must each follow the acknowledgement of the one
-// before for their socket to count as busy. Fewer are common: a tool ends, and the next one starts.
+// busyStreak is how many events in a row must each come right after the acknowledgement of the
+// previous one before the socket counts as waiting for acknowledgements. Shorter streaks are
+// common without any waiting: one tool call ends, and the next starts.
 const busyStreak = 3
 
-// followsWithin is how soon after an acknowledgement an event counts as waiting for it.
+// followsWithin is how soon after an acknowledgement an event must arrive to suggest that its
+// publisher was waiting for that acknowledgement.
 const followsWithin = 2 * history.SharedWait
 
-// AckPattern says whether a socket awaits an acknowledgement before it sends more. Shared commits
-// would hold such a publisher to 40 round trips a second. Owned by the socket's loop.
+// AckPattern detects a publisher that waits for each acknowledgement before it sends more. Its
+// events are committed at once, because waiting for a shared commit (group commit) would limit
+// it to 40 round trips a second. Owned by the socket's loop.
 type AckPattern struct {
 	acknowledgedAt uint32 // in milliseconds since the loop began; it may wrap around
 	acknowledged   bool   // and no event has come since
 	streak         uint8
 }
 
-// ShareCommits lets routine events wait for a shared commit, if the default delay of
-// subscriptions has room for that (R1910). Call it before serving.
+// ShareCommits turns on group commit: routine events may wait briefly to share one commit
+// (R1910). delay is the default delivery delay of subscriptions. If that is too short to hide
+// the wait, group commit stays off. Call it before serving.
 func (s *Store) ShareCommits(delay time.Duration) { s.sharesCommits = !IsLowLatency(delay) }
 
 // SharesCommits reports whether any event may wait.
@@ -47,9 +51,9 @@ func (s *Store) MayWait(w *Worker, p *AckPattern, ev *aep.Event) bool {
 	return p.streak < busyStreak && !ev.Urgent() && ev.Type() != "attention.answered" && s.lowLatencyReaders.Load() == 0
 }
 
-// NoteAcknowledged records that a socket has got an answer which acknowledges its events. One
-// that did not wait counts too: a busy socket's events are often stored before its ping comes.
-// Loop only.
+// NoteAcknowledged records that a socket was sent a reply which acknowledges its events. A
+// reply that did not have to wait for a commit counts too, because a busy socket's events are
+// often stored before its ping arrives. Loop only.
 func (s *Store) NoteAcknowledged(w *Worker, p *AckPattern) {
 	if s.sharesCommits {
 		p.acknowledged = true
@@ -61,11 +65,13 @@ func (w *Worker) millis() uint32 {
 	return uint32(w.Loop().Now().Sub(w.Loop().Began()).Milliseconds())
 }
 
-// IsLowLatency reports whether a reader's delay has no room for a shared commit: for the wait,
-// and as long again for the commit itself.
+// IsLowLatency reports whether a subscriber's delivery delay is too short for group commit.
+// The delay must cover the wait for other events, and as much time again for the commit
+// itself.
 func IsLowLatency(delay time.Duration) bool { return delay < 2*history.SharedWait }
 
-// NoteLowLatency records whether a connection reads with such a delay (R1912). Loop only.
+// NoteLowLatency records whether a connection has a subscription for which [IsLowLatency] is
+// true. While any connection has one, no event waits for a shared commit (R1912). Loop only.
 func (s *Store) NoteLowLatency(p *serve.Peer, lowLatency bool) {
 	if !s.sharesCommits {
 		return

@@ -18,7 +18,8 @@ import (
 // resetTimeout bounds the wait for a loop that may have stopped.
 const resetTimeout = 5 * time.Second
 
-// sink applies the history to the surface's memory (R801). Owned by the journal.
+// sink receives the stored records from the journal, in order, and applies them to memory
+// (R801). Owned by the journal.
 type sink struct {
 	history.ItemSource // derived, whose items the journal saves
 	s                  *Store
@@ -29,15 +30,17 @@ type sink struct {
 
 var _ history.Deriver = (*sink)(nil)
 
-// applied is the place of the last event that the sink has ingested. Rows in the live
-// window take it, which keeps the window in the order of places.
+// applied holds the history cursor of the last event that the sink has ingested. Changes of
+// the session list (rows) are in the in-memory log but not in the history, so they borrow this
+// cursor. That keeps the log sorted by cursor.
 type applied struct {
-	mu    chanlock.Mutex // held while either appends; never taken on a loop
+	mu    chanlock.Mutex // held while events or rows are appended; never taken on a loop
 	place history.Cursor
 }
 
-// Reset implements history.Sink. Peers end first, and no new ones are admitted
-// until Restored, or they would receive the read-back as live events.
+// Reset implements history.Sink. It empties memory before recovery reads the history again. It
+// disconnects all clients first, and no new ones are accepted until Restored, or they would
+// receive the recovered events as live ones.
 func (k *sink) Reset(state history.State) {
 	k.s.restoring.Store(true)
 	k.s.hub.Auth.ForgetChecks()
@@ -80,7 +83,8 @@ func (k *sink) advance(place history.Cursor) {
 	k.derived.Advance(place)
 }
 
-// Dropped implements history.Sink (R1815). The peers that read those fleets end as after a
+// Dropped implements history.Sink. Retention has removed batches of these fleets before this
+// node read them (R1815). The clients that read those fleets are disconnected as after a
 // reset, and learn what they have missed when they resume.
 func (k *sink) Dropped(end history.Cursor, fleets map[string]history.Drop) {
 	for fleet, drop := range fleets {
@@ -96,8 +100,9 @@ func (k *sink) Dropped(end history.Cursor, fleets map[string]history.Drop) {
 	})
 }
 
-// Skipped implements history.Sink. Readers with a cursor are ended before any later
-// event. When they resume, they meet the damage in the log and get its gap (R832).
+// Skipped implements history.Sink. A damaged part of the history was skipped. Readers with a
+// cursor are disconnected before any later event is delivered. When they resume, they reach
+// the damage themselves and get a gap notice (R832).
 func (k *sink) Skipped(end history.Cursor) {
 	k.derived.Lose(derived.Loss{Cause: derived.DamagedBatch, Through: end})
 	k.s.window.Store(&window{k.s.hub.Events.Next(), end})
@@ -110,7 +115,7 @@ func (k *sink) Skipped(end history.Cursor) {
 func (k *sink) Restored() {
 	k.derived.Restored()
 	k.s.restoring.Store(false)
-	k.s.hub.Auth.ForgetChecks() // they have failed meanwhile, and are due now
+	k.s.hub.Auth.ForgetChecks() // checks for erased fleets' data fail during recovery; repeat them
 }
 
 // endPeers ends some streams and sockets, and waits for that.
@@ -131,14 +136,14 @@ func (s *Store) endPeersOn(w *Worker, which PeerChoice) {
 	}
 }
 
-// Apply implements history.Sink. With a history, an event reaches memory here, whether this
-// node has just committed it, another node has, or a start reads it back. One path for all
-// three is what makes every node derive the same state from the same log.
+// Apply implements history.Sink. With a history, every event reaches memory here, whether this
+// node has just committed it, another node has, or recovery is reading it at a start. Because
+// all three use one path, every node derives the same state from the same log.
 //
 // The records are stored already, and their publishers may have been told so. So Apply
 // cannot refuse one: it waits for room, or notes a loss.
 func (k *sink) Apply(ctx context.Context, records []history.Record) {
-	// After a commit of this node, Committed rings the loops once for all its fleets.
+	// After a commit of this node, Committed wakes the loops once for all its fleets.
 	if !records[0].InCommit {
 		defer k.s.Wake()
 	}
@@ -158,13 +163,14 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		}
 		if f == nil || f.Name != r.Fleet {
 			f = k.derived.Fleet(r.Fleet)
-			// A checkpoint names every fleet that the relay has ever had. If each of those
-			// took one of the max_fleets places, new fleets would be refused for good. So it
-			// takes a record, or a client, to give a fleet its place.
+			// Only now does the fleet count towards max_fleets. A checkpoint names every fleet
+			// that the relay has ever had, and if all of those counted, new fleets would be
+			// refused for ever. So a fleet counts only once it has a record or a client.
 			f.TakePlace()
 			if r.Parsed == nil && !k.s.restoring.Load() {
-				// The record is another node's. It has passed none of our windows, but takes our
-				// loops' time, so admission must know that this fleet publishes too.
+				// The record comes from another node. It has not passed an admission window
+				// here, but it uses this node's loops, so admission must know that this fleet
+				// publishes too.
 				k.s.admission.notePublisher(f)
 			}
 		}
@@ -193,13 +199,15 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 				noted = f
 				k.beforeEvents(f, r.After.Time)
 			}
-			// If the session's summary has left memory, the event would begin a second one,
-			// and usage that the twin has reported would count again.
+			// Load the session's summary if it has left memory, together with that of its
+			// paired OpenTelemetry session. Otherwise the event would start a second summary,
+			// and usage that the paired session has reported would be counted again.
 			k.derived.LoadPaired(f, ev)
 		}
 		e, key := f.Key.StoredEntry(ev, r)
-		// The stamp is the record's, not that of today's settings. Otherwise a restart with
-		// owners turned on would believe an owner's name that a publisher wrote itself.
+		// r.Stamp says whether the relay wrote the owner into this event when it was admitted.
+		// Use that, not the current setting. Otherwise, after a restart with owners turned on,
+		// the relay would trust an owner's name that a publisher wrote itself.
 		for !k.s.ingestKeyed(f, e, key, r.Stamp) {
 			if !k.awaitRoom(ctx) {
 				return

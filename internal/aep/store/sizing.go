@@ -12,43 +12,47 @@ import (
 
 // The times that size an admission window. See [sizing].
 const (
-	// sharedWork is the work that a fleet may put in front of another fleet's question, on a
-	// disk that takes no time.
+	// sharedWork is how much processing time one fleet's admitted events may put in front of
+	// another fleet's question, if the disk adds no wait.
 	sharedWork = 2 * time.Millisecond
-	// aloneWork replaces it for a fleet that publishes alone. Only its own questions wait, and
-	// longer runs of events share more writes. 15 ms raised the highest rate a little, but made
-	// those questions up to three times as slow.
+	// aloneWork replaces sharedWork for a fleet that publishes alone. It can be larger,
+	// because only the fleet's own questions wait, and longer runs of events share more
+	// writes. 15 ms raised the highest rate a little, but made those questions up to three
+	// times as slow.
 	aloneWork = 10 * time.Millisecond
 )
 
 const (
-	// minWindow keeps a fleet going however slow its events are. Without a history it is the
-	// window, because nothing waits for a disk.
+	// minWindow is the smallest admission window, in events. It keeps a fleet going however
+	// long its events take to process. Without a history, windows have this size, because no
+	// event waits for a disk.
 	minWindow = 64
-	// recentCommits is how many commits a window follows. Even at 30 a second, it takes on a
-	// change within a second.
+	// recentCommits is how many of the latest commits the estimate uses. Even at only 30
+	// commits a second, the window adapts to a change within a second.
 	recentCommits = 16
-	// The time of a small commit is mostly a fixed cost, and says little about a large one. So the
-	// estimate of the speed begins with this guess, which counts less the more events there are.
+	// The time of a small commit is mostly fixed overhead, and says little about a large one.
+	// So the estimate of the speed includes this made-up sample, which matters less the more
+	// real events have been measured.
 	guessedEvents = 256
 	guessedWork   = 8 * time.Millisecond
 )
 
 // sizing chooses the size of the fleets' admission windows.
 //
-// Whatever a fleet has admitted stands in front of the next question, so a window should be
-// small. But a window of n events allows only n events in the time of two commits: an event
-// waits for the commit in progress, and then for its own. So a slow disk needs a large one. No
-// fixed count suits two disks, nor two loads: an event costs 10 us with one subscriber, and
-// ten times that with 200. The window is therefore sized in time:
+// Every event that a fleet has admitted delays the next urgent event, such as an agent's
+// question to a person, so a window should be small. But a window of n events allows only n
+// events in the time of two commits: an event waits for the commit in progress, and then for
+// its own. So a slow disk needs a large window. No fixed count suits two disks, nor two loads:
+// an event costs 10 us with one subscriber, and ten times that with 200. The window is
+// therefore sized in time:
 //
 //	window = 2 × speed × (sharedWork + wait)
 //
 // wait is the time for which a commit waits for the disk or for NATS. speed is how many of the
-// busiest fleet's events the relay gets through in a second of work. Work is the time for
-// packing, writing and applying a commit, and the time for which a held fleet waits for the
-// loops. Each of the two commits then has as much work as it has waiting, plus sharedWork, and
-// the one's work fills the other's wait.
+// busiest fleet's events the relay processes in a second of work. Work is the time for
+// packing, writing and applying a commit, plus the time for which a fleet with a full window
+// waits for the loops. Each of the two commits then has as much work as it has waiting, plus
+// sharedWork, so the relay works on one commit while it waits for the other.
 //
 // A commit takes half a window, so that the next is ready when it ends. Questions go first in
 // it. So a question waits for the rest of the commit in progress and for its own, and hardly
@@ -68,15 +72,15 @@ const (
 // The wait is a median, so one stall changes nothing. And a window never exceeds two of the
 // largest commits, because more would only wait in memory.
 //
-// Rejected: a window that follows a commit's whole duration. That includes the work, which
-// grows with the window, so the window feeds on itself.
+// Rejected: a window that follows a commit's whole duration. That duration includes the work,
+// which grows with the window, so the window would keep growing.
 //
 // Any goroutine.
 type sizing struct {
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
 	recent              []history.CommitReport // oldest first; Work includes the wait for the loops
-	loopsSince          time.Time              // from which a held fleet has waited for the loops, or zero
+	loopsSince          time.Time              // since when a fleet with a full window has waited for the loops, or zero
 	loopsWork           time.Duration          // such waiting since the last commit
 	commitBytesPerEvent float64                // what all fleets put into a commit for each event of the busiest
 
@@ -94,7 +98,8 @@ func (z *sizing) window(shared bool) int {
 	return max(int(size), minWindow)
 }
 
-// noteLoops is told whether a held fleet now waits for the loops.
+// noteLoops records whether any fleet with a full window is now waiting for the loops to match
+// its events. That time counts as work.
 func (z *sizing) noteLoops(waits bool) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
@@ -107,8 +112,8 @@ func (z *sizing) noteLoops(waits bool) {
 	}
 }
 
-// noteCommit takes the report of a commit that has stored events. It returns that with the
-// wait for the loops added to its Work.
+// noteCommit updates the window sizes from the report of a commit that has stored events. It
+// returns the report with the time spent waiting for the loops added to Work.
 func (z *sizing) noteCommit(c history.CommitReport) history.CommitReport {
 	z.mu.Lock()
 	defer z.mu.Unlock()
@@ -156,8 +161,9 @@ func (z *sizing) resizeLocked() {
 	z.wait.Store(int64(wait))
 }
 
-// slowestLocked returns the index of the commit that does not count, or -1. A single pause, for
-// a save or for the garbage collector, would otherwise halve the windows for many commits.
+// slowestLocked returns the index of the slowest recent commit, which the estimate ignores as
+// an outlier, or -1 while there are too few commits. A single pause, for saving a checkpoint
+// or for the garbage collector, would otherwise halve the windows for many commits.
 func (z *sizing) slowestLocked() (slowest int) {
 	if len(z.recent) < recentCommits {
 		return -1

@@ -14,39 +14,44 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
-// backend decides the order of admitted events, has them ingested, and reads them back:
-// memoryStore or journalStore.
+// backend puts admitted events in order, has them inserted into memory, and reads them again
+// for replays and queries. It is memoryStore or, with a history, journalStore.
 type backend interface {
 	// Submit stores the events in order, and tells their submitter once. Loop only.
 	Submit(Submission) Progress
-	// RequestCommit ends the wait for a shared commit, after the loop's current reads. Loop only.
+	// RequestCommit commits the events that are waiting for a shared commit, once the loop has
+	// finished its current round of socket reads. Loop only.
 	RequestCommit(*Worker)
 	// Accepts reports whether Submit would accept events of f now.
 	Accepts(f *hub.Fleet) bool
-	// Delete removes a session, and calls done on any goroutine with the JSON members that
-	// say when its events leave the disk. An error that it returns changes nothing. Unless
-	// the store is durable, it does all the work itself, so call it off the loops.
+	// Delete removes a session. It calls done, on any goroutine, with the JSON members that
+	// tell the client when the session's events leave the disk. If Delete returns an error,
+	// nothing has changed. Without a history it does all the work before it returns, so do not
+	// call it on a loop then.
 	Delete(f *hub.Fleet, session string, done func(erasure string, err error)) error
 	// erase does the work of Store.Erase. It blocks.
 	erase(name string) (members string, err error)
 	// stalledFor returns how long the events that are being stored have taken so far.
 	stalledFor() time.Duration
-	// Durable reports whether events outlast this process. If so, other nodes may
-	// have acknowledged events that are not in memory here yet.
+	// Durable reports whether there is a history, so that events outlast this process. If so,
+	// other nodes may have acknowledged events that are not in this node's memory yet.
 	Durable() bool
 	// CatchUp calls done, on any goroutine, once all acknowledged events are in memory.
 	CatchUp(done func(error))
 
-	// Head returns the place after the last stored event.
+	// Head returns the cursor that follows the last stored event.
 	Head() history.Cursor
-	// CursorOf returns the place after an entry of the live log.
+	// CursorOf returns the cursor that follows an entry of the in-memory log.
 	CursorOf(*stream.Entry) history.Cursor
-	// CursorStatus calls done, on any goroutine, with what has become of a place.
+	// CursorStatus calls done, on any goroutine, with whether the store still has the position
+	// that a cursor names.
 	CursorStatus(fleet string, at history.Cursor, done func(history.CursorStatus, error))
-	// locate returns the position from which the live window has all that follows a
-	// place, or 0. Unless the place is checked, it also makes sure that it is valid.
+	// locate returns the position in the in-memory log at which a reader with this cursor
+	// continues. It returns 0 if that log does not have every event after the cursor. Unless
+	// checked says that the cursor is known to be valid, it also returns 0 for a cursor that
+	// it cannot validate.
 	locate(at history.Cursor, checked bool) stream.Pos
-	// past returns a reader of what the live window does not have. Loop only.
+	// past returns a reader of the events that are older than the in-memory log. Loop only.
 	past(*Reader) past
 
 	queryBackend
@@ -60,8 +65,8 @@ type Hooks struct {
 	OnBoot func(id string)
 }
 
-// Store is the way of admitted events into a hub. Any goroutine, unless a method says
-// otherwise.
+// Store takes admitted events, stores them, and inserts them into a hub. Any goroutine, unless
+// a method says otherwise.
 type Store struct {
 	// Immutable once it serves.
 	backend
@@ -121,10 +126,10 @@ func (s *Store) setBoot(id string) {
 // Boot returns the id of this start, or of the history (R55, R804).
 func (s *Store) Boot() string { return s.boot.Load().id }
 
-// RestoringReason is what clients are told while the history is being read back.
+// RestoringReason is what clients are told during recovery.
 const RestoringReason = "the relay is reading its history back"
 
-// Restoring reports whether the history is being read back.
+// Restoring reports whether recovery is in progress: the history is being read into memory.
 func (s *Store) Restoring() bool { return s.restoring.Load() }
 
 // Tick must be called every second.

@@ -15,16 +15,20 @@ type Submission struct {
 	Fleet  *hub.Fleet
 	Events []*aep.Event // not empty; borrowed until return, but transferred if blocked
 	From   Submitter
-	// Sender is the connection or the grant that takes turns with others of its fleet.
+	// Sender identifies the connection or the grant that sends the events. While a fleet's
+	// admission window is full, its senders take turns.
 	Sender any
-	// Pipelined marks a socket's event. More may follow in the same read, and none
-	// may time out, because later ones would leave a hole. An export is one too.
+	// Pipelined marks an event from a WebSocket. More events may follow in the same read. It
+	// must not time out, because storing the later ones without it would leave a hole in its
+	// session. OpenTelemetry exports set it too, so that they do not time out.
 	Pipelined bool
 	// MayWait marks a pipelined event that may wait for a shared commit (R1910).
 	MayWait bool
-	// Ahead marks the copy of a command, which need not wait for other events (R868).
+	// Ahead marks the audit copy of a command, which may be stored ahead of other waiting
+	// events (R868).
 	Ahead bool
-	// EndCursor, if set, gets the place after the last event before OnStored succeeds.
+	// EndCursor, if not nil, is set to the cursor that follows the last event, before OnStored
+	// reports success.
 	EndCursor *history.Cursor
 
 	charge
@@ -33,8 +37,9 @@ type Submission struct {
 // isAwaited reports whether an event is a question, a command or its acknowledgement.
 func (sub *Submission) isAwaited() bool { return slices.ContainsFunc(sub.Events, (*aep.Event).Awaited) }
 
-// Submitter is a request, a socket, an export or a command. It is not a function, because a
-// closure would cost an allocation for each event.
+// Submitter receives the outcome of a submission. It is a request, a socket, an export or a
+// command. It is an interface and not a function, because a closure would cost an allocation
+// for each event.
 type Submitter interface {
 	// OnStored reports on the loop that the events are ingested, or why they may not
 	// be. ev is one of them.

@@ -8,10 +8,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// This file runs the reads of summaries that are not in memory in their fleets' turns.
+// This file reads session summaries that are not in memory. The reads of different fleets take
+// turns.
 
-// LoadSummary has the summary of a newly claimed session brought back into memory, so that it
-// gets its row. It does not block.
+// LoadSummary loads the summary of a newly claimed session back into memory, in the
+// background, so that the session appears in watched lists. It does not block.
 func (s *Store) LoadSummary(f *hub.Fleet, session string) {
 	if unsaved, cataloged := f.Summaries.Locate(session); unsaved == nil && !cataloged {
 		return
@@ -31,13 +32,15 @@ func (s *Store) TableOf(f *hub.Fleet, session string) (*summary.Table, error) {
 	return s.derived.TableOf(f, session)
 }
 
-// ReadCatalog is [derived.State.ReadCatalog] in the turn of a fleet. It blocks.
+// ReadCatalog runs [derived.State.ReadCatalog] as background work of the fleet named turn. It
+// blocks.
 func (s *Store) ReadCatalog(turn string, q derived.CatalogQuery) (derived.Cataloged, error) {
 	return s.derived.ReadCatalog(q, func(step func(context.Context) (bool, error)) error { return s.InSteps(turn, step) })
 }
 
-// FindCataloged calls done with those of the fleets that have cataloged a session's summary.
-// It looks in the background, in the turn of a fleet. If it fails, done is not called.
+// FindCataloged calls done with the fleets whose catalog on disk has a summary of the session.
+// The search is background work of the fleet named turn. If FindCataloged returns an error,
+// done is not called.
 func (s *Store) FindCataloged(turn string, fleets []*hub.Fleet, session string, done func([]*hub.Fleet)) error {
 	return s.inBackground(turn, func() {
 		var found []*hub.Fleet

@@ -13,8 +13,9 @@ import (
 // maxTimes bounds the table of times: 18 hours in which every second has events.
 const maxTimes = 1 << 16
 
-// times maps times to positions of the live log, to the second. When it is full,
-// its older half becomes coarser. Any goroutine.
+// times translates between wall-clock times and positions of the in-memory log, to the second,
+// on a relay without a history. When the table is full, its older half is merged to half the
+// resolution. Any goroutine.
 type times struct {
 	now atomic.Int64 // Unix milliseconds at the last markTime, or 0
 
@@ -24,13 +25,15 @@ type times struct {
 	next  stream.Pos // the log's, at the last mark; 0 before it
 }
 
-// timeMark says that the events from first to the next mark were there by a time.
+// timeMark says that the events from position first up to the next mark had been stored by the
+// time millis.
 type timeMark struct {
 	millis int64
 	first  stream.Pos
 }
 
-// markTime lets readers without a history find this moment.
+// markTime records the log's current position with the current time, so that a reader can
+// start from a time even without a history.
 func (s *Store) markTime() {
 	t := &s.times
 	t.now.Store(time.Now().UnixMilli())

@@ -10,21 +10,27 @@ import (
 )
 
 const (
-	// eventBytes is the text that counts as one more event, so that a fleet gains nothing by
-	// sending fewer and larger ones.
+	// eventBytes is how many bytes of text count as one more event against a window, so that a
+	// fleet gains nothing by sending fewer and larger events.
 	eventBytes = 4 << 10
-	// A sender is quiet while it has sent at most quietEvents in this second.
+	// A sender is quiet while it has sent at most quietEvents in the current second. That
+	// covers a person who acts or an agent between two steps, but not a stream of events.
 	quietEvents = 4
-	// Each reserve has room for minReserve events, or for that fraction of a large window.
+	// Each of a window's two reserves has room for minReserve events, or for 1/minReserve of
+	// the window if that is more. Reserves are small because their events add to the backlog
+	// that the window bounds.
 	minReserve = 16
-	// A released sender gets one part in windowTurns of the window. If it had to queue again
-	// for each event, a busy relay would get slower just when it is behind.
+	// A sender that has waited gets 1/windowTurns of the window at once, for its next events
+	// too. If it had to queue again for each event, a busy relay would get slower just when it
+	// is behind.
 	windowTurns = 64
 )
 
-// room is where admitted events count. Two small reserves let some pass a full window, so that
-// a question or a Stop never waits for its own fleet's backlog. With only one, a crowd of
-// quiet senders could shut out the questions, or a loop of questions a quiet Stop.
+// room names the part of an admission window that an event counts against: the main part or
+// one of two small reserves. The reserves let a few events pass a full window, so that a
+// question or a command to stop never waits behind its own fleet's backlog. With a single
+// reserve, many quiet senders could use it up and block the questions, or an agent that asks
+// in a loop could block a quiet sender's command.
 type room uint8
 
 const (
@@ -34,11 +40,13 @@ const (
 	rooms
 )
 
-// load counts events of the usual size in each room.
+// load counts the events in each part of a window. A large event counts as several; see
+// costOf.
 type load [rooms]int
 
-// admissionWindow holds a fleet's submissions while too many of its events are admitted and not
-// yet matched by the loops. Any goroutine.
+// admissionWindow limits how many of a fleet's events are in progress: admitted, but not yet
+// matched against the subscriptions by every loop. Further submissions wait in it. Any
+// goroutine.
 type admissionWindow struct {
 	key entry.FleetKey // immutable
 
@@ -53,7 +61,8 @@ type admissionWindow struct {
 	senders   map[any]*sender // of this second, while the window was busy
 }
 
-// storedEvents are matched once every loop has reached a position.
+// storedEvents is the load of events that are in the log. It leaves the window once every loop
+// has reached the position before.
 type storedEvents struct {
 	before stream.Pos
 	load   load
@@ -75,10 +84,11 @@ type sender struct {
 type heldSubmission struct {
 	Submission
 	opened []string // see hub.Fleet.BeginSessions
-	extra  int      // the room that its release has set aside for the sender's next events
+	extra  int      // room reserved for the sender's next events when it is released
 }
 
-// senderTurn is the room that a sender has left while its held input is handled. Owned by its loop.
+// senderTurn is the room in an admission window that is reserved for a sender which has just
+// been released, while its buffered input is handled. Owned by its loop.
 type senderTurn struct {
 	window *admissionWindow
 	sender any
@@ -105,7 +115,8 @@ func costOfEvents(events []*aep.Event) int {
 	return costOf(len(events), bytes)
 }
 
-// busyLocked reports whether the load is high enough to look at the loops and count senders.
+// busyLocked reports whether the window is at least half full. Only then is it worth checking
+// the loops' progress and counting each sender's events.
 func (g *admissionWindow) busyLocked() bool { return g.load[inWindow] >= g.size/2 }
 
 func (g *admissionWindow) hasRoomLocked() bool { return g.load[inWindow] < g.size }
@@ -158,7 +169,8 @@ func (g *admissionWindow) storedLocked(c charge, before stream.Pos) {
 	g.unmatched[len(g.unmatched)-1].load[c.room] += c.cost
 }
 
-// matchedLocked takes off the load what is before a position.
+// matchedLocked subtracts from the load the stored events that are before the log position
+// reached.
 func (g *admissionWindow) matchedLocked(reached stream.Pos) {
 	done := 0
 	for done < len(g.unmatched) && g.unmatched[done].before <= reached {
@@ -181,7 +193,8 @@ func (g *admissionWindow) releaseLocked(all bool) (released []*heldSubmission) {
 	return released
 }
 
-// endTurnLocked takes the unused part of h.extra off the load, and charges the rest to the sender.
+// endTurnLocked subtracts from the load the reserved room that the sender has left unused. The
+// used part counts against the sender when senders next take turns.
 func (g *admissionWindow) endTurnLocked(h *heldSubmission, left int) {
 	g.load[inWindow] -= left
 	from := g.senderLocked(h.Sender)

@@ -15,12 +15,12 @@ import (
 // Worker is what the store has for each loop. Owned by that loop.
 type Worker struct {
 	*serve.Worker
-	wakeLoops    func()               // the store's
+	wakeLoops    func()               // Store.Wake, bound once
 	room         []func()             // callbacks waiting for room in the log
 	waits        atomic.Bool          // room is not empty; read by other loops
 	retry        loop.Timer           // polls for room
 	spare        []*aep.Event         // empty; see SubmitOne
-	sparePending []*pendingSubmission // spare ones
+	sparePending []*pendingSubmission // free list
 	run          entryRun             // empty; see ingestSome
 	turn         senderTurn           // see submitReleased
 	results      results              // has its own lock
@@ -47,8 +47,9 @@ func (s *Store) Attach(workers []*serve.Worker) []*Worker {
 	return s.workers
 }
 
-// results carries answers from other goroutines to a loop in order, with one
-// post for many. The journal's budget and the other loops' mailboxes bound it.
+// results is a queue of callbacks that other goroutines pass to a loop. They run in order, and
+// many share one message in the loop's mailbox. The queue needs no limit of its own: the
+// journal's budget and the other loops' mailboxes bound it.
 type results struct {
 	mu     sync.Mutex
 	queue  []func()
@@ -65,7 +66,8 @@ func (w *Worker) OnLoop(f func()) {
 	w.postResults()
 }
 
-// addResult is OnLoop for a caller that sees to postResults.
+// addResult queues f without notifying the loop. The caller must make sure that postResults
+// follows.
 func (w *Worker) addResult(f func()) {
 	w.results.mu.Lock()
 	defer w.results.mu.Unlock()
@@ -101,17 +103,18 @@ func (w *Worker) runResults() {
 // resultsPerLook is how many results run between two readings of the clock.
 const resultsPerLook = 4
 
-// Drain implements loop.Drainer. It runs results for as long as a turn may take, and leaves the
-// others to the next. A commit can release the held input of thousands of events, and a
-// question must not wait until all of that is parsed. Results have a budget of their own,
-// because under load the fan-out uses up the turn's.
+// Drain implements loop.Drainer. It runs queued callbacks for one time budget, and leaves the
+// others to the loop's next turn. One commit can resume sockets with thousands of buffered
+// events, and a question must not wait until all of those are parsed. Drain ignores the turn's
+// deadline and starts a budget of its own, because under load the fan-out has already used up
+// the turn's.
 func (w *Worker) Drain(time.Time) (more bool) {
 	r := &w.results
 	if len(r.taken) == 0 {
 		return false
 	}
 	deadline := w.Loop().Now().Add(loop.PassBudget)
-	for n := 1; r.next < len(r.taken); n++ { // a result may read the loop's mail, and so get here again
+	for n := 1; r.next < len(r.taken); n++ { // a callback may read the loop's mailbox, and so re-enter Drain
 		if n%resultsPerLook == 0 && w.Loop().Now().After(deadline) {
 			return true
 		}
