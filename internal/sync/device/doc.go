@@ -25,8 +25,8 @@
 // request ends when it makes no progress, and later ones shrink (D42).
 //
 // On a far line, requests overlap: the chunks of all files share a pool (pool.go),
-// and several pushes (flight.go) and pages (pager.go) are in transit. How many
-// follows the time that they take (window.go) and the relay's limits (crowd.go).
+// and several pushes (inflight.go) and pages (pager.go) are in transit. How many
+// follows the time that they take (window.go) and the relay's limits (concurrency.go).
 //
 // A blob is a manifest, stored as a row of the table "blob", and sealed chunks
 // named by their hashes (D50, D51). Every device that holds chunks uploads them.

@@ -28,7 +28,7 @@
 //
 // A caller that keeps its
 // events can also get each pong's cursor, and ask later whether the relay has lost
-// them (fate.go).
+// them (cursor.go).
 //
 // Thread rule: Run and Command may be called from any goroutine; the callbacks
 // of one call come one at a time.

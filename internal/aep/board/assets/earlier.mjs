@@ -6,7 +6,7 @@ import { find, setText } from "./dom.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { waitAfter } from "./retry.mjs";
 import { relay, rows } from "./rows.mjs";
-import { listed } from "./twins.mjs";
+import { listed } from "./pairs.mjs";
 import { placeKey } from "./wire.mjs";
 import { number } from "./words.mjs";
 

@@ -8,7 +8,7 @@ import { failureOf } from "./lastrun.mjs";
 import { nameOf } from "./names.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { isMine, now, stateOf } from "./rows.mjs";
-import { listed } from "./twins.mjs";
+import { listed } from "./pairs.mjs";
 import { spending } from "./usage.mjs";
 import { keyOf, placeKey } from "./wire.mjs";
 import { age, capital, count, fleetName, joined, number, ownerOf } from "./words.mjs";

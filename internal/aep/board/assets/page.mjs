@@ -19,7 +19,7 @@ import { guardingRuns } from "./runguard.mjs";
 import { showRuns } from "./runs.mjs";
 import { fateOf, showSession } from "./session.mjs";
 import { steadily } from "./steady.mjs";
-import { listed } from "./twins.mjs";
+import { listed } from "./pairs.mjs";
 import { showUnapplied } from "./unconfirmed.mjs";
 import { count, number } from "./words.mjs";
 

@@ -14,7 +14,7 @@ import { showReply } from "./reply.mjs";
 import { codingTools, isForOthers, isMine, relay } from "./rows.mjs";
 import { isAiming } from "./runguard.mjs";
 import { progressOf, sayType } from "./steer.mjs";
-import { listed } from "./twins.mjs";
+import { listed } from "./pairs.mjs";
 import { onlyReports, placeKey, text } from "./wire.mjs";
 import { age, capital, fleetName, joined, number, ownerOf, reasonWords } from "./words.mjs";
 

@@ -14,7 +14,7 @@ import { markRepeats } from "./repeats.mjs";
 import { foldReported } from "./reported.mjs";
 import { relay, rows, stateOf } from "./rows.mjs";
 import { showSteering } from "./steer.mjs";
-import { listed } from "./twins.mjs";
+import { listed } from "./pairs.mjs";
 import { spending } from "./usage.mjs";
 import { onlyReports, placeKey, text } from "./wire.mjs";
 import { age, count, excerpt } from "./words.mjs";

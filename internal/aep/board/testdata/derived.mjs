@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { digest } from "../assets/digest.mjs";
 import { beginSnapshot, endSnapshot, putRow, stateOf } from "../assets/rows.mjs";
-import { listed } from "../assets/twins.mjs";
+import { listed } from "../assets/pairs.mjs";
 
 /** @import {AgentEvent, Row} from "../assets/wire.mjs" */
 
