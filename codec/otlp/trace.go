@@ -61,7 +61,7 @@ func (m *mapper) relate() {
 	exported := m.order // without the ancestors that find adds
 	for _, n := range exported {
 		m.pause()
-		m.recall(n)
+		m.loadRemembered(n)
 		if m.traceOf(n) == nil {
 			m.traces[n.id.trace] = new(m.memory.trace(n.id.trace))
 		}

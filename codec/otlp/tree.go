@@ -63,7 +63,7 @@ func (m *mapper) link(id spanID, p place, end uint64, s *span) {
 }
 
 // recall takes over what is remembered of a node, and reports whether anything is.
-func (m *mapper) recall(n *node) bool {
+func (m *mapper) loadRemembered(n *node) bool {
 	p, ok := m.memory.place(n.id)
 	reusesID := n.span != nil && (p.outcome == nil || p.outcome.op != n.span.op || p.named != n.named)
 	if !ok || reusesID {
@@ -83,7 +83,7 @@ func (m *mapper) find(id spanID) *node {
 		return n
 	}
 	n := &node{id: id}
-	if !m.recall(n) {
+	if !m.loadRemembered(n) {
 		return nil
 	}
 	m.nodes[id] = n

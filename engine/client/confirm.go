@@ -34,7 +34,7 @@ func (l *link) confirm(pong value) (problems []error, err error) {
 	now := time.Now()
 	l.slowdown.noteLimit(pong.text("slowed"), now)
 	ping := integerOf(pong.get("t"))
-	if len(l.window.Flights) == 0 || l.window.Flights[0].Ping != ping {
+	if len(l.window.Unconfirmed) == 0 || l.window.Unconfirmed[0].Ping != ping {
 		return nil, nil // of a flight that goBackLocked has given up
 	}
 	f, _ := l.window.Confirm(ping, now)
@@ -82,7 +82,7 @@ func (l *link) confirm(pong value) (problems []error, err error) {
 func (l *link) goBackLocked(taken int, frame value) {
 	l.settleLocked(taken)
 	l.outage = fmt.Errorf("the relay says %s", explain(frame))
-	l.window.Recall()
+	l.window.TakeUnconfirmed()
 	l.written = 0
 	l.suspects = nil
 	l.hasUrgent = true
@@ -106,7 +106,7 @@ type oversize struct {
 // appendSuspectLocked resends the next confirmed question once nothing else is in flight.
 // It reports whether the queue has to wait.
 func (l *link) appendSuspectLocked(texts [][]byte) (_ [][]byte, isResending bool) {
-	for len(l.suspects) > 0 && len(l.window.Flights) == 0 {
+	for len(l.suspects) > 0 && len(l.window.Unconfirmed) == 0 {
 		q := l.suspects[0]
 		l.suspects = l.suspects[1:]
 		if q.isConfirmed() && l.questions[q.id] != nil {
@@ -118,10 +118,10 @@ func (l *link) appendSuspectLocked(texts [][]byte) (_ [][]byte, isResending bool
 
 // suspectLocked returns the question that is alone in flight, or nil.
 func (l *link) suspectLocked() *question {
-	if len(l.window.Flights) == 0 {
+	if len(l.window.Unconfirmed) == 0 {
 		return nil
 	}
-	return l.window.Flights[0].Cargo
+	return l.window.Unconfirmed[0].Data
 }
 
 // noteTooLargeLocked counts a close with 1009, and returns the refusal of an event that
@@ -133,7 +133,7 @@ func (l *link) noteTooLargeLocked() (refusal error) {
 		return l.blameQuestionLocked(q)
 	}
 	o.end = max(o.end, l.settled+int64(l.written))
-	if l.written != 1 || len(l.window.Flights) != 1 || l.window.Flights[0].Events != 1 {
+	if l.written != 1 || len(l.window.Unconfirmed) != 1 || l.window.Unconfirmed[0].Events != 1 {
 		return nil
 	}
 	if index := l.events[0].index; o.suspect != index {

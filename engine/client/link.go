@@ -109,7 +109,7 @@ func (l *link) noteOutage(err error) (refusal error) {
 	switch {
 	case l.connections.isLockedOut():
 		dismissLocked(l.questionsLocked(), nil, l.relay.explain(err))
-	case errors.Is(err, errSilent) && len(l.window.Flights) > 0:
+	case errors.Is(err, errSilent) && len(l.window.Unconfirmed) > 0:
 		l.patience.RunOut()
 	case websocket.CloseStatus(err) == websocket.StatusMessageTooBig:
 		refusal = l.noteTooLargeLocked()
@@ -233,7 +233,7 @@ func (l *link) next(texts [][]byte) (_ [][]byte, due time.Time) {
 	l.socket.wire.SetWindow(w.Limit())
 	oneByOne := now.Before(l.carefulUntil) || l.settled < l.oversize.end
 	switch {
-	case len(w.Flights) >= transport.MaxFlights, oneByOne && len(w.Flights) > 0, l.mustCheckRoutingLocked():
+	case len(w.Unconfirmed) >= transport.MaxUnconfirmed, oneByOne && len(w.Unconfirmed) > 0, l.mustCheckRoutingLocked():
 		return texts, due
 	case now.Before(l.pausedUntil):
 		return texts, l.pausedUntil
@@ -279,8 +279,8 @@ func (l *link) appendEntryLocked(texts [][]byte, p pending) [][]byte {
 // watchLocked tells the watchdog whether a pong is due.
 func (l *link) watchLocked() {
 	var pinged time.Time
-	if len(l.window.Flights) > 0 {
-		pinged = l.window.Flights[0].Sent
+	if len(l.window.Unconfirmed) > 0 {
+		pinged = l.window.Unconfirmed[0].Sent
 	}
 	watchdog := l.socket.wire.Watchdog
 	watchdog.SetLimit(l.patience.Limit(l.socket.patience))

@@ -10,7 +10,7 @@ import (
 )
 
 // maxWaitingProblems is enough for the refusal of all events under way.
-const maxWaitingProblems = transport.MaxFlights * transport.MaxBatch
+const maxWaitingProblems = transport.MaxUnconfirmed * transport.MaxBatch
 
 // problems calls Options.OnProblem, in order, without making the reporter wait.
 type problems struct {

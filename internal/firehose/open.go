@@ -67,7 +67,7 @@ func (m *Module) Open(h *surface.Host) (_ surface.Surface, hooks surface.Hooks, 
 	r.producer = firehoseserver.NewProducer(firehoseserver.Config{
 		Ring: r.ring, Numbers: r.numbers,
 		SyncInterval: c.SyncInterval, HeldBytes: c.ReplayBytes, HeldFrames: c.ReplayFrames, MaxFrameBytes: c.MaxFrameBytes,
-		Published: func() { r.Ring() },
+		Published: func() { r.Wake() },
 		Failed:    func(err error) { h.Log.Error("firehose", "error", err) },
 	})
 	parts := firehoseserver.Parts{

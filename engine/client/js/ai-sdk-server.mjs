@@ -2,7 +2,7 @@
 import { accept, parsePost, Refusal } from "./ai-sdk/post.mjs";
 import { failureOf, headOf, Run } from "./ai-sdk/run.mjs";
 import { atMost } from "./ai-sdk/signals.mjs";
-import { beatOf, checkBusy } from "./ai-sdk/silence.mjs";
+import { heartbeatIntervalOf, checkBusy } from "./ai-sdk/silence.mjs";
 import { demand, interruptedText } from "./ai-sdk/wire.mjs";
 import { connect, SluiceError } from "./client.mjs";
 
@@ -34,10 +34,10 @@ export class Chats {
 		demand(typeof options?.update === "function", "update must be a function that changes a chat's transcript");
 		const { update, interruptAfter, onProblem = console.error } = options;
 		const report = (/** @type {unknown} */ error) => void Promise.resolve(error).then(onProblem).catch(console.error);
-		const beat = beatOf(interruptAfter);
+		const interval = heartbeatIntervalOf(interruptAfter);
 		const sluice = connect({ ...options, onProblem: report, commands: { "control.cancel": (command) => this.#stop(command) } });
 		this.#options = options;
-		this.#worker = { sluice, beat, update, report };
+		this.#worker = { sluice, interval, update, report };
 	}
 
 	/** @param {api.Post} post @param {api.Generate<any>} generate */
@@ -90,8 +90,8 @@ export class Chats {
 
 	/** Saves the post, and publishes the run's start. @param {string} name @param {api.Post["attributes"]} attributes @param {Posted} posted @param {Slot} slot */
 	async #open(name, attributes, posted, slot) {
-		const { sluice, beat } = this.#worker;
-		const { row, cursor, isBusy } = await checkBusy(sluice, name, beat, this.#closing.signal).catch((error) => this.#unavailable(error));
+		const { sluice, interval } = this.#worker;
+		const { row, cursor, isBusy } = await checkBusy(sluice, name, interval, this.#closing.signal).catch((error) => this.#unavailable(error));
 		if (isBusy) throw new Refusal(409, busyText);
 		const session = openSession(sluice, name, attributes, row?.position?.epoch ?? 0);
 		try {

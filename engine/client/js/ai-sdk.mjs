@@ -2,7 +2,7 @@
 import { streamOf } from "./ai-sdk/reading.mjs";
 import { post, runOf } from "./ai-sdk/request.mjs";
 import { abortable } from "./ai-sdk/signals.mjs";
-import { beatOf } from "./ai-sdk/silence.mjs";
+import { heartbeatIntervalOf } from "./ai-sdk/silence.mjs";
 import { Tab } from "./ai-sdk/tab.mjs";
 import { Watch } from "./ai-sdk/watch.mjs";
 import { demand, interruptedText, lookUp } from "./ai-sdk/wire.mjs";
@@ -27,7 +27,7 @@ export class SluiceTransport {
 		demand(typeof options?.sluice?.follow === "function", "sluice must be a client from connect");
 		demand(typeof options.session === "string" && options.session !== "", "session must be the name of the chat's session");
 		this.#options = options;
-		this.#tab = new Tab(options.sluice, options.session, beatOf(options.interruptAfter));
+		this.#tab = new Tab(options.sluice, options.session, heartbeatIntervalOf(options.interruptAfter));
 	}
 
 	/** @param {api.WatchOptions} options */

@@ -707,7 +707,7 @@ class Connection {
 	#awaitsCommand = false;
 	#received = 0; // bytes
 	#greetedAt = 0;
-	#beatAt = 0;
+	#heartbeatAt = 0;
 	/** In milliseconds, as the hellos have taken. */
 	roundTrip = 0;
 
@@ -818,8 +818,8 @@ class Connection {
 
 	/** A heartbeat that comes on time shows that no long message holds a reader up any more. */
 	#noteHeartbeat() {
-		const intervals = 2.5 * (performance.now() - this.#beatAt) / this.#patience;
-		this.#beatAt = performance.now();
+		const intervals = 2.5 * (performance.now() - this.#heartbeatAt) / this.#patience;
+		this.#heartbeatAt = performance.now();
 		if (this.right === "observe" && intervals > 0.5 && intervals < 1.5) this.stretch = 1;
 	}
 
@@ -851,8 +851,8 @@ class Connection {
 		const { may, heartbeat_ms: heartbeat } = capabilities?.experimental ?? {};
 		if (Array.isArray(may) && !may.includes(this.right)) throw new Denial(`the token lacks the right "${this.right}"`, "unauthorized");
 		this.#isGreeted = true;
-		this.#beatAt = performance.now();
-		this.roundTrip = this.#beatAt - this.#greetedAt;
+		this.#heartbeatAt = performance.now();
+		this.roundTrip = this.#heartbeatAt - this.#greetedAt;
 		this.#patience = patienceFor(heartbeat) || 60_000; // an older relay pings every 25 s
 		this.relay.hasAnswered = true;
 	}
@@ -1071,7 +1071,7 @@ class SendWindow {
 }
 
 /** The relay holds a socket's input behind more than eight unanswered pings, and a check needs one. */
-const maxFlights = 7;
+const maxBatches = 7;
 
 /** The refusals that one flush fails with. */
 class Refusals {
@@ -1093,13 +1093,13 @@ class Refusals {
 
 /** @typedef {{last: number, refusals?: Refusals, done: ReturnType<typeof deferred>}} Flush A call that waits for the tickets up to last. */
 
-/** The events that the relay has not confirmed. A pong confirms the events before its ping, which are called a flight. */
+/** The events that the relay has not confirmed. A pong confirms the events before its ping, which are called a batch. */
 class Outbox {
 	/** @type {Entry[]} in the order of writing */
 	queue = [];
 	#bytes = 0;
 	#tickets = 0;
-	#hurried = 0; // somebody waits for the tickets up to this one
+	#awaitedTicket = 0; // somebody waits for the tickets up to this one
 	#isSorted = true;
 	#progressAt = 0; // when an entry was last settled
 	#slowedAt = -Infinity; // when that was last reported
@@ -1123,9 +1123,9 @@ class Outbox {
 	#unpinged = 0; // the last of those
 	#writtenBytes = 0;
 	#unpingedBytes = 0;
-	/** @type {{count: number, bytes: number, at: number}[]} count is 0 for a flight that will be sent again */
-	#flights = [];
-	#owesPing = false;
+	/** @type {{count: number, bytes: number, at: number}[]} count is 0 for a batch that will be sent again */
+	#batches = [];
+	#needsPing = false;
 	#window = new SendWindow(0);
 	#attachedAt = 0;
 	#namedLimit = "";
@@ -1164,7 +1164,7 @@ class Outbox {
 		if (this.failure) throw this.failure;
 		demand(size <= this.maxPending, `the event ${type} has ${size} bytes, which is more than maxPending`);
 		if (this.#bytes + size <= this.maxPending) return;
-		this.#hurry();
+		this.#confirmSoon();
 		const advice = this.retry.cause ? this.retry.failure().message : "await flush() between bursts";
 		throw new SluiceError("full", `${this.queue.length} unconfirmed events fill maxPending; ${advice}`);
 	}
@@ -1206,7 +1206,7 @@ class Outbox {
 		this.#pause = undefined;
 		this.#connection = undefined;
 		this.#rewind();
-		this.#flights = [];
+		this.#batches = [];
 		this.#namedLimit = "";
 		this.#errors.clear();
 	}
@@ -1216,7 +1216,7 @@ class Outbox {
 		this.#writtenBytes = 0;
 		this.#unpinged = 0;
 		this.#unpingedBytes = 0;
-		this.#owesPing = false;
+		this.#needsPing = false;
 		this.#isSorted = false;
 	}
 
@@ -1235,23 +1235,23 @@ class Outbox {
 		if (!this.#connection || this.#pause) return;
 		// After a temporary refusal, only a single event under way keeps the order (R2421).
 		const isLimited = performance.now() < this.#limitedUntil || this.#lastSuspect?.isQueued;
-		const hasRoom = () => (isLimited ? this.#flights.length + this.#unpinged === 0 : this.#writtenBytes === 0 || this.#writtenBytes < this.#window.bytes);
-		const flightBytes = Math.min(this.#window.bytes / (maxFlights - 1), MiB / 2);
+		const hasRoom = () => (isLimited ? this.#batches.length + this.#unpinged === 0 : this.#writtenBytes === 0 || this.#writtenBytes < this.#window.bytes);
+		const batchBytes = Math.min(this.#window.bytes / (maxBatches - 1), MiB / 2);
 		while (this.#written < this.queue.length && hasRoom()) {
 			this.#sort();
 			const entry = this.queue[this.#written];
 			// A large event must not hold up the confirmation of those before it.
-			if (entry.size > flightBytes) this.#endFlight();
+			if (entry.size > batchBytes) this.#endBatch();
 			if (isEvent(entry) || this.canRelease) this.#connection.send(entry.text);
 			this.#written++;
 			this.#writtenBytes += entry.size;
 			this.#unpinged++;
 			this.#unpingedBytes += entry.size;
-			this.#owesPing ||= isLimited || entry.type === "attention.requested" || entry.ticket <= this.#hurried;
-			if (this.#unpingedBytes >= flightBytes) this.#endFlight();
-			else if (this.#unpinged === 1) this.#lazyPing = later(100, () => this.#endFlight());
+			this.#needsPing ||= isLimited || entry.type === "attention.requested" || entry.ticket <= this.#awaitedTicket;
+			if (this.#unpingedBytes >= batchBytes) this.#endBatch();
+			else if (this.#unpinged === 1) this.#lazyPing = later(100, () => this.#endBatch());
 		}
-		if (this.#owesPing || this.#written < this.queue.length) this.#endFlight();
+		if (this.#needsPing || this.#written < this.queue.length) this.#endBatch();
 	}
 
 	#sort() {
@@ -1265,23 +1265,23 @@ class Outbox {
 	}
 
 	/** Sends the ping for what is written, now or after the next pong. */
-	#endFlight() {
-		this.#owesPing = this.#unpinged > 0;
-		if (this.#owesPing && this.#flights.length < maxFlights) this.#ping();
+	#endBatch() {
+		this.#needsPing = this.#unpinged > 0;
+		if (this.#needsPing && this.#batches.length < maxBatches) this.#ping();
 	}
 
 	#ping() {
 		clearTimeout(this.#lazyPing);
 		this.#connection?.ping();
-		this.#flights.push({ count: this.#unpinged, bytes: this.#unpingedBytes, at: performance.now() });
+		this.#batches.push({ count: this.#unpinged, bytes: this.#unpingedBytes, at: performance.now() });
 		this.#unpinged = 0;
 		this.#unpingedBytes = 0;
-		this.#owesPing = false;
+		this.#needsPing = false;
 	}
 
-	#hurry() {
-		this.#hurried = this.#tickets;
-		this.#endFlight();
+	#confirmSoon() {
+		this.#awaitedTicket = this.#tickets;
+		this.#endBatch();
 	}
 
 	/** @param {Json} frame */
@@ -1294,7 +1294,7 @@ class Outbox {
 
 	/** @param {Json} frame */
 	notePong({ slowed }) {
-		const { count, bytes, at } = this.#flights.shift() ?? { count: 0, bytes: 0, at: performance.now() };
+		const { count, bytes, at } = this.#batches.shift() ?? { count: 0, bytes: 0, at: performance.now() };
 		const errors = this.#errors;
 		this.#errors = new Map();
 		if (isName(slowed)) this.#namedLimit = slowed.slice(0, 500);
@@ -1310,7 +1310,7 @@ class Outbox {
 			this.#namedLimit = "";
 			this.#connection?.endStretch();
 		}
-		if (this.#owesPing) this.#endFlight();
+		if (this.#needsPing) this.#endBatch();
 		this.#write();
 	}
 
@@ -1351,7 +1351,7 @@ class Outbox {
 	/** Sends the whole queue again after a pause, and ignores the answers to what is under way. @param {string} cause */
 	#goBack(cause) {
 		if (this.#unpinged > 0) this.#ping();
-		for (const flight of this.#flights) flight.count = 0;
+		for (const batch of this.#batches) batch.count = 0;
 		this.#rewind();
 		this.#namedLimit = cause;
 		this.#limitedUntil = performance.now() + 60_000;
@@ -1390,16 +1390,16 @@ class Outbox {
 
 	/**
 	 * Runs giveUp once nothing has been confirmed for the timeout (R4092). No WebSocket shows how much of a message has arrived,
-	 * so the oldest flight of a live connection also gets the time that the slowest link would need.
+	 * so the oldest batch of a live connection also gets the time that the slowest link would need.
 	 * @param {() => void} giveUp @param {() => void} [meanwhile] runs about once a second while the wait outlasts the timeout
 	 */
 	whenStalled(giveUp, meanwhile) {
 		const startedAt = performance.now();
 		const deadline = new Deadline(this.relay.timeout, () => {
-			const [flight] = this.#flights;
+			const [batch] = this.#batches;
 			const quietFrom = Math.max(startedAt, this.#progressAt);
-			const flightFrom = Math.min(Math.max(flight?.at ?? 0, this.#progressAt), quietFrom + this.relay.timeout);
-			const left = Math.max(quietFrom + this.relay.timeout, flightFrom + slowestTime(flight?.bytes ?? 0)) - performance.now();
+			const batchFrom = Math.min(Math.max(batch?.at ?? 0, this.#progressAt), quietFrom + this.relay.timeout);
+			const left = Math.max(quietFrom + this.relay.timeout, batchFrom + slowestTime(batch?.bytes ?? 0)) - performance.now();
 			if (left <= 0) return giveUp();
 			deadline.reset(Math.min(left, 1000));
 			meanwhile?.();
@@ -1413,7 +1413,7 @@ class Outbox {
 		const deadline = this.whenStalled(() => done.reject(this.retry.failure(`; ${this.queue.filter(isEvent).length} events are not confirmed`)));
 		const flush = { last, refusals, done };
 		this.#flushes.add(flush);
-		this.#hurry();
+		this.#confirmSoon();
 		try {
 			await done.promise;
 		} catch (error) {

@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	// MaxFlights is how many pings may be unanswered. Behind more, the relay stops reading.
-	MaxFlights = 8
-	// MaxBatch bounds the events of a flight. MaxFlights of them are fewer events than
+	// MaxUnconfirmed is how many pings may be unanswered. Behind more, the relay stops reading.
+	MaxUnconfirmed = 8
+	// MaxBatch bounds the events of a flight. MaxUnconfirmed of them are fewer events than
 	// readers remember to drop repeats.
 	MaxBatch = 1024
 
@@ -18,18 +18,18 @@ const (
 	queueTime = time.Second
 	// longestRoundTrip bounds what is put down to distance and commits, not to a queue.
 	longestRoundTrip = 2 * time.Second
-	// flightsPerWindow is below MaxFlights, so that short flights do not leave the window unused.
-	flightsPerWindow = 6
+	// batchesPerWindow is below MaxUnconfirmed, so that short flights do not leave the window unused.
+	batchesPerWindow = 6
 	// sampleTime is the resolution of the recent confirmations, which bounds their list.
 	sampleTime = 50 * time.Millisecond
 )
 
 // Flight is the events between two pings. T is what its publisher keeps about them.
-type Flight[T any] struct {
+type Batch[T any] struct {
 	Ping          int64
 	Events, Bytes int
 	Sent          time.Time
-	Cargo         T
+	Data          T
 }
 
 // Window holds the flights of one connection until their pongs come, and bounds them by
@@ -39,15 +39,15 @@ type Flight[T any] struct {
 // A publisher calls Add for each event while there is room, and Ping to end a flight.
 type Window[T any] struct {
 	// Flights await their pongs, the oldest first. Only their Cargo may be changed.
-	Flights []Flight[T]
+	Unconfirmed []Batch[T]
 
-	next  Flight[T] // added, and without a ping so far
-	bytes int       // of Flights and next
+	next  Batch[T] // added, and without a ping so far
+	bytes int      // of Flights and next
 	pings int64
 
 	// A rate limit counts events, and delays the pong of a long flight beyond any timeout.
 	// So flights are bounded in events too, and start short (R2422).
-	batch int
+	maxEvents int
 	// spare is added to the recent bytes, so that the window can open. It shrinks on
 	// a connection for which firstBytes are too many.
 	spare       int
@@ -63,8 +63,8 @@ type sample struct {
 }
 
 // NewWindow returns the window of a new connection, whose first flights have up to batch events.
-func NewWindow[T any](batch int) Window[T] {
-	return Window[T]{batch: batch, spare: firstBytes, roundTrip: longestRoundTrip}
+func NewWindow[T any](maxEvents int) Window[T] {
+	return Window[T]{maxEvents: maxEvents, spare: firstBytes, roundTrip: longestRoundTrip}
 }
 
 // Limit returns how many bytes may be in flight. The last event may exceed it.
@@ -82,7 +82,7 @@ func (w *Window[T]) horizon() time.Duration { return queueTime + w.roundTrip }
 
 // HasRoom reports whether another event may be written.
 func (w *Window[T]) HasRoom() bool {
-	return len(w.Flights) < MaxFlights && (w.bytes == 0 || w.bytes < w.Limit())
+	return len(w.Unconfirmed) < MaxUnconfirmed && (w.bytes == 0 || w.bytes < w.Limit())
 }
 
 // Add counts an event that is being written.
@@ -97,31 +97,31 @@ func (w *Window[T]) Unpinged() int { return w.next.Events }
 
 // NeedsPing reports whether the events since the last ping are a whole flight.
 func (w *Window[T]) NeedsPing() bool {
-	isFull := w.next.Events >= w.batch || w.next.Bytes >= w.Limit()/flightsPerWindow || !w.HasRoom()
+	isFull := w.next.Events >= w.maxEvents || w.next.Bytes >= w.Limit()/batchesPerWindow || !w.HasRoom()
 	return w.next.Events > 0 && isFull
 }
 
 // Ping makes a flight of the events since the last ping, and returns the message that ends it.
-func (w *Window[T]) Ping(now time.Time, cargo T) []byte {
+func (w *Window[T]) Ping(now time.Time, data T) []byte {
 	w.pings++
 	f := w.next
 	f.Ping = w.pings
 	f.Sent = now
-	f.Cargo = cargo
-	w.Flights = append(w.Flights, f)
-	w.next = Flight[T]{}
+	f.Data = data
+	w.Unconfirmed = append(w.Unconfirmed, f)
+	w.next = Batch[T]{}
 	return append(strconv.AppendInt([]byte(`{"type":"ping","t":`), f.Ping, 10), '}')
 }
 
 // Confirm removes and returns the oldest flight, if it was written before the ping that
 // a pong answers.
-func (w *Window[T]) Confirm(ping int64, now time.Time) (f Flight[T], ok bool) {
-	if len(w.Flights) == 0 || w.Flights[0].Ping > ping || ping > w.pings {
+func (w *Window[T]) Confirm(ping int64, now time.Time) (f Batch[T], ok bool) {
+	if len(w.Unconfirmed) == 0 || w.Unconfirmed[0].Ping > ping || ping > w.pings {
 		return f, false
 	}
-	f = w.Flights[0]
-	w.Flights[0] = Flight[T]{}
-	w.Flights = w.Flights[1:]
+	f = w.Unconfirmed[0]
+	w.Unconfirmed[0] = Batch[T]{}
+	w.Unconfirmed = w.Unconfirmed[1:]
 	w.bytes -= f.Bytes
 	if f.Events > 0 {
 		w.learn(f, now)
@@ -132,18 +132,18 @@ func (w *Window[T]) Confirm(ping int64, now time.Time) (f Flight[T], ok bool) {
 // Record counts events that were confirmed without a ping. It is for a publisher whose
 // protocol has its own acknowledgements, and which keeps what is in flight within Limit.
 func (w *Window[T]) Record(events, bytes int, sent, now time.Time) {
-	w.learn(Flight[T]{Events: events, Bytes: bytes, Sent: sent}, now)
+	w.learn(Batch[T]{Events: events, Bytes: bytes, Sent: sent}, now)
 }
 
-func (w *Window[T]) learn(f Flight[T], now time.Time) {
+func (w *Window[T]) learn(f Batch[T], now time.Time) {
 	took := now.Sub(f.Sent)
 	w.roundTrip = min(w.roundTrip, took)
 	switch {
 	case took > w.horizon()+queueTime:
-		w.batch = max(min(w.batch, f.Events)/2, 1)
+		w.maxEvents = max(min(w.maxEvents, f.Events)/2, 1)
 		w.spare /= 2
 	case took <= w.horizon():
-		w.batch = min(max(w.batch, 2*f.Events), MaxBatch)
+		w.maxEvents = min(max(w.maxEvents, 2*f.Events), MaxBatch)
 		w.spare = min(w.spare+f.Bytes, firstBytes)
 	}
 	if len(w.recent) == 0 || now.Sub(w.recent[len(w.recent)-1].at) >= sampleTime {
@@ -156,10 +156,10 @@ func (w *Window[T]) learn(f Flight[T], now time.Time) {
 
 // Recall empties the window and returns its flights, to be sent again. Their pongs then
 // confirm nothing.
-func (w *Window[T]) Recall() []Flight[T] {
-	flights := w.Flights
-	w.Flights = nil
-	w.next = Flight[T]{}
+func (w *Window[T]) TakeUnconfirmed() []Batch[T] {
+	batches := w.Unconfirmed
+	w.Unconfirmed = nil
+	w.next = Batch[T]{}
 	w.bytes = 0
-	return flights
+	return batches
 }

@@ -26,11 +26,11 @@ func (l link) simulate(t *testing.T, w *Window[time.Time], now time.Time, durati
 				w.Ping(now, free.Add(l.roundTrip))
 			}
 		}
-		if len(w.Flights) == 0 || len(w.Flights) > MaxFlights || w.Unpinged() > 0 {
-			t.Fatalf("%d flights, and %d events without a ping", len(w.Flights), w.Unpinged())
+		if len(w.Unconfirmed) == 0 || len(w.Unconfirmed) > MaxUnconfirmed || w.Unpinged() > 0 {
+			t.Fatalf("%d flights, and %d events without a ping", len(w.Unconfirmed), w.Unpinged())
 		}
-		now = w.Flights[0].Cargo
-		if f, _ := w.Confirm(w.Flights[0].Ping, now); now.After(half) {
+		now = w.Unconfirmed[0].Data
+		if f, _ := w.Confirm(w.Unconfirmed[0].Ping, now); now.After(half) {
 			events += f.Events
 			wait = max(wait, now.Sub(f.Sent))
 		}
@@ -73,15 +73,15 @@ func TestAWindowForgetsAFastPast(t *testing.T) {
 func TestAPongConfirmsOnlyWhatCameBeforeItsPing(t *testing.T) {
 	w, now := NewWindow[string](1), time.Now()
 	w.Ping(now, "recalled")
-	w.Recall()
+	w.TakeUnconfirmed()
 	w.Ping(now, "second")
 	w.Ping(now, "third")
 	for _, c := range []struct {
 		ping int64
 		want string
 	}{{1, ""}, {4, ""}, {2, "second"}, {2, ""}, {3, "third"}} {
-		if f, _ := w.Confirm(c.ping, now); f.Cargo != c.want {
-			t.Errorf("pong %d confirms %q, want %q", c.ping, f.Cargo, c.want)
+		if f, _ := w.Confirm(c.ping, now); f.Data != c.want {
+			t.Errorf("pong %d confirms %q, want %q", c.ping, f.Data, c.want)
 		}
 	}
 }

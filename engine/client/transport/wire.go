@@ -82,7 +82,7 @@ func (w *Wire) Options(o *websocket.DialOptions) *websocket.DialOptions {
 // SetWindow fits the fragments to what the link carries in about a second. On a fast
 // link, a ping within a message would only make it wait for the commit of earlier ones.
 func (w *Wire) SetWindow(bytes int) {
-	w.fragment.Store(int64(max(bytes/flightsPerWindow, shortestFragment)))
+	w.fragment.Store(int64(max(bytes/batchesPerWindow, shortestFragment)))
 }
 
 // Send writes text messages, which are borrowed until return. It blocks until the socket

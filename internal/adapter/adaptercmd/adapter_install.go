@@ -104,7 +104,7 @@ func (a *app) installAdapter(ctx context.Context, cmd *cli.Command) error {
 		fmt.Fprint(a.Stdout, change.Diff(), telemetry.diff())
 		a.printAdapterSettings(dir, cmd.String("project"), s.InEffect())
 	}
-	a.noteLapse(saved, s)
+	a.noteConsentEnded(saved, s)
 	if warning := s.TokenWarning(ctx); warning != "" {
 		fmt.Fprintf(a.Stdout, "%s\n\n", warning)
 	}

@@ -116,8 +116,8 @@ func (a *app) addAgreedHooks(ctx context.Context, dir string, s adapter.Settings
 	return nil
 }
 
-// noteLapse says so if a yes ends with the move to another relay (R2142).
-func (a *app) noteLapse(old, s adapter.Settings) {
+// noteConsentEnded says so if a yes ends with the move to another relay (R2142).
+func (a *app) noteConsentEnded(old, s adapter.Settings) {
 	if was := old.Answers(); old.URL != s.URL && (was.Content == adapter.Yes || was.Say == adapter.Yes) {
 		fmt.Fprintf(a.Stdout, "What you agreed to for %s, content or Say, does not apply to %s.\n\n", old.URL, s.URL)
 	}

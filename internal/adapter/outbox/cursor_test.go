@@ -36,15 +36,15 @@ func TestResendsOnlyWhatTheHistoryLost(t *testing.T) {
 	r.wantHeld(want)
 }
 
-// fateTransport answers GET /cursor itself.
-type fateTransport struct {
+// cursorTransport answers GET /cursor itself.
+type cursorTransport struct {
 	http.RoundTripper
 	status int
 	body   string
 	asked  atomic.Int64
 }
 
-func (f *fateTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+func (f *cursorTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if req.URL.Path != "/cursor" {
 		return f.RoundTripper.RoundTrip(req)
 	}
@@ -60,14 +60,14 @@ func TestStateOfTheCursorDecides(t *testing.T) {
 		r.startRelay()
 		r.progress("s", 2)
 		r.awaitSent(2)
-		fate := &fateTransport{RoundTripper: r.cfg.Relay.HTTP.Transport, status: status, body: body}
+		transport := &cursorTransport{RoundTripper: r.cfg.Relay.HTTP.Transport, status: status, body: body}
 		r.reopen(func() {
-			if r.cfg.Relay.HTTP.Transport = fate; newBoot {
+			if r.cfg.Relay.HTTP.Transport = transport; newBoot {
 				r.startRelay()
 			}
 		})
-		if r.awaitSent(resent); fate.asked.Load() != asked {
-			t.Errorf("%d %s: asked %d times, want %d", status, body, fate.asked.Load(), asked)
+		if r.awaitSent(resent); transport.asked.Load() != asked {
+			t.Errorf("%d %s: asked %d times, want %d", status, body, transport.asked.Load(), asked)
 		}
 	}
 	f(200, `{"state":"held"}`, true, 1, 0)

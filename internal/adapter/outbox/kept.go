@@ -159,7 +159,7 @@ func (o *Outbox) resendLocked() (due []keptEvent) {
 		if offset, ok := acked[k.Segment]; ok && offset < k.End {
 			continue
 		}
-		wanted := o.state.OwesEndings
+		wanted := o.state.MustResendEndings
 		if k.isQuestion() {
 			wanted = o.sessionLocked(k.Session).open
 		}

@@ -90,7 +90,7 @@ func TestRestoredRelayLearnsHowSessionsEnded(t *testing.T) {
 	r.awaitSent(0)
 
 	// The debt outlasts a connection that ends before its pong.
-	r.update(func() { r.state.OwesEndings, r.unsaved = true, true })
+	r.update(func() { r.state.MustResendEndings, r.unsaved = true, true })
 	r.reopen()
 	r.awaitSent(1)
 }

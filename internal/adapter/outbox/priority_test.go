@@ -106,12 +106,12 @@ func TestQuestionPassesOtherSessionsEndings(t *testing.T) {
 	o.want("a.")
 	r.log(questionAsked, "c?")
 	o.want("c. c?")
-	f := func(line int64, owes bool) {
+	f := func(line int64, mustResend bool) {
 		t.Helper()
 		r.update(func() {
 			o.reader.settleLocked(line)
-			if r.state.OwesEndings != owes {
-				t.Errorf("after line %d, the endings are owed: %t", line, !owes)
+			if r.state.MustResendEndings != mustResend {
+				t.Errorf("after line %d, the endings are owed: %t", line, !mustResend)
 			}
 		})
 	}

@@ -177,7 +177,7 @@ func (r *reader) settleLocked(line int64) {
 	}
 	r.settled = line
 	if len(r.resend) == 0 && line >= r.lastKept {
-		r.o.state.OwesEndings = false
+		r.o.state.MustResendEndings = false
 	}
 	for len(r.ackPoints) > 0 && r.ackPoints[0].line <= line {
 		r.ackPoints[0].segment.acked = r.ackPoints[0].end

@@ -144,11 +144,11 @@ func (r *reader) start(boot string, cursors bool) error {
 	if lost || !cursors {
 		o.state.Cursor = ""
 	}
-	o.state.OwesEndings = o.state.OwesEndings || lost
+	o.state.MustResendEndings = o.state.MustResendEndings || lost
 	o.markQuestionsLocked()
 	r.resend = o.resendLocked()
 	if len(r.resend) == 0 {
-		o.state.OwesEndings = false
+		o.state.MustResendEndings = false
 	}
 	r.started = true
 	o.state.Boot = boot

@@ -39,7 +39,7 @@ type state struct {
 	Usage []uint64        `json:"usage,omitempty"` // hashes of the ids of usage events, oldest first
 	Ends  map[int64]int64 `json:"ends,omitempty"`  // bytes by segment number that Usage covers
 
-	OwesEndings bool `json:"owes_endings,omitempty"` // from a loss until they are acknowledged
+	MustResendEndings bool `json:"owes_endings,omitempty"` // from a loss until they are acknowledged
 }
 
 // nextNumber returns a new epoch or segment number. It follows the clock, so it

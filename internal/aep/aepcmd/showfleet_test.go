@@ -16,19 +16,19 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
-// twinQuestion is asked in several fleets, and claims to be of another.
-var twinQuestion = relaytest.Event{ID: "q", Type: "attention.requested", Session: "s", Extra: `"sluicefleet":"forged"`}.JSON()
+// sameQuestion is asked in several fleets, and claims to be of another.
+var sameQuestion = relaytest.Event{ID: "q", Type: "attention.requested", Session: "s", Extra: `"sluicefleet":"forged"`}.JSON()
 
-// serveTwins starts a relay whose fleets blue, green and red each have twinQuestion. In
+// serveSameQuestion starts a relay whose fleets blue, green and red each have sameQuestion. In
 // green it is resolved.
-func serveTwins(t *testing.T) (addr string) {
+func serveSameQuestion(t *testing.T) (addr string) {
 	p := cmdtest.Serve(t, "AEP_TOKEN=plain", testrelay.Access(t, `grant = [
 		{name = "blue", token = "blue", fleet = "blue", may = ["publish"]},
 		{name = "green", token = "green", fleet = "green", may = ["publish"]},
 		{name = "red", token = "red", fleet = "red", may = ["publish"]},
 	]`))
 	resolved := relaytest.Event{Type: "attention.resolved", Session: "s", Seq: 1, Subject: "q"}.JSON()
-	for _, step := range [][2]string{{"blue", twinQuestion}, {"green", twinQuestion}, {"red", twinQuestion}, {"green", resolved}} {
+	for _, step := range [][2]string{{"blue", sameQuestion}, {"green", sameQuestion}, {"red", sameQuestion}, {"green", resolved}} {
 		if o := sluice.Run(t, strings.NewReader(step[1]), []string{"AEP_TOKEN=" + step[0]}, "emit", "--url", p.Addr); o.Code != cmdline.ExitOK {
 			t.Fatalf("%+v", o)
 		}
@@ -39,7 +39,7 @@ func serveTwins(t *testing.T) (addr string) {
 // Covers R2805.
 func TestTailShowsFleets(t *testing.T) {
 	t.Parallel()
-	addr := serveTwins(t)
+	addr := serveSameQuestion(t)
 	run := func(args ...string) []string {
 		args = append([]string{"tail", "--url", addr, "--no-follow", "--type=attention.requested"}, args...)
 		o := sluice.Run(t, nil, []string{"AEP_TOKEN=plain"}, args...)
@@ -54,11 +54,11 @@ func TestTailShowsFleets(t *testing.T) {
 		t.Fatalf("want three events, got %q and %q", lines, texts)
 	}
 	for i, fleet := range []string{"blue", "green", "red"} {
-		if !strings.HasPrefix(lines[i], fleet+" ") || texts[i] != strings.Replace(twinQuestion, "forged", fleet, 1) {
+		if !strings.HasPrefix(lines[i], fleet+" ") || texts[i] != strings.Replace(sameQuestion, "forged", fleet, 1) {
 			t.Errorf("want the fleet %s:\n%s\n%s", fleet, lines[i], texts[i])
 		}
 	}
-	if line, text := run()[0], run("--json")[0]; strings.Contains(line, "forged") || text != twinQuestion {
+	if line, text := run()[0], run("--json")[0]; strings.Contains(line, "forged") || text != sameQuestion {
 		t.Errorf("without the flag:\n%s\n%s", line, text)
 	}
 }
@@ -78,7 +78,7 @@ func TestForwardKeepsFleetsApart(t *testing.T) {
 		keys[req.Header.Get("Idempotency-Key")] = true
 	}))
 	t.Cleanup(hook.Close)
-	o := sluice.Run(t, nil, []string{"AEP_TOKEN=plain", "HOME=" + t.TempDir()}, "forward", "--url", serveTwins(t), "--to", hook.URL,
+	o := sluice.Run(t, nil, []string{"AEP_TOKEN=plain", "HOME=" + t.TempDir()}, "forward", "--url", serveSameQuestion(t), "--to", hook.URL,
 		"--show-fleet", "--since=all", "--no-follow", "--rate=1000", "--open-for=1s", "--board-url=https://relay.example")
 	const link = " https://relay.example/#session=s&question=q&fleet="
 	want := []string{"blue" + link + "blue", "red" + link + "red"}
@@ -93,7 +93,7 @@ func TestForwardKeepsFleetsApart(t *testing.T) {
 func TestShowFleetFailsWithAReleasedRelay(t *testing.T) {
 	t.Parallel()
 	p := testrelay.Exec(t, released.Program(t, released.V110), []string{"serve"}, "SLUICE_SURFACES=aep", "SLUICE_DATA="+t.TempDir())
-	if o := sluice.Run(t, strings.NewReader(twinQuestion), nil, "emit", "--url", p.Addr); o.Code != cmdline.ExitOK {
+	if o := sluice.Run(t, strings.NewReader(sameQuestion), nil, "emit", "--url", p.Addr); o.Code != cmdline.ExitOK {
 		t.Fatalf("%+v", o)
 	}
 	forward := "forward --to http://" + relaytest.RefusingAddr(t)

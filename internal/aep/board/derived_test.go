@@ -23,7 +23,7 @@ import (
 type derivedCases struct {
 	States  []derivedCase[sessions.Session, string]
 	Digests []derivedCase[string, string] // of JSON text
-	Twins   []derivedCase[[]sessions.Session, usages]
+	Pairs   []derivedCase[[]sessions.Session, usages]
 	Orders  []derivedCase[[]map[string]any, order]
 }
 
@@ -46,7 +46,7 @@ type order []string
 type derived struct {
 	States  []string
 	Digests []string
-	Twins   []usages
+	Pairs   []usages
 	Orders  []order
 }
 
@@ -69,8 +69,8 @@ func TestGoDerivesTheSharedCases(t *testing.T) {
 		fixture.NoError(t, err)
 		got.Digests = append(got.Digests, digest)
 	}
-	for _, c := range cases.Twins {
-		got.Twins = append(got.Twins, usageOfShown(t, c.Given))
+	for _, c := range cases.Pairs {
+		got.Pairs = append(got.Pairs, usageOfShown(t, c.Given))
 	}
 	for _, c := range cases.Orders {
 		got.Orders = append(got.Orders, orderOf(reportedTimeline(t, c.Given).Children))
@@ -97,7 +97,7 @@ func readCases(t *testing.T) (cases derivedCases) {
 func (cases derivedCases) check(t *testing.T, s side, got derived) {
 	checkCases(t, s, cases.States, got.States)
 	checkCases(t, s, cases.Digests, got.Digests)
-	checkCases(t, s, cases.Twins, got.Twins)
+	checkCases(t, s, cases.Pairs, got.Pairs)
 	checkCases(t, s, cases.Orders, got.Orders)
 }
 

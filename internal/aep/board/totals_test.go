@@ -33,7 +33,7 @@ func TestRelayCountsTheSharedCases(t *testing.T) {
 		"AEP_TOKEN":     "plain",
 		"SLUICE_ACCESS": strings.TrimPrefix(testrelay.Access(t, publishers), "SLUICE_ACCESS="),
 	})
-	for i, c := range readCases(t).Twins {
+	for i, c := range readCases(t).Pairs {
 		if c.Want == nil {
 			t.Fatalf("%s: the clients must agree on twins", c.Name)
 		}

@@ -28,8 +28,8 @@ const (
 	// heartbeat is the interval that the client requests (B36). If the relay sends
 	// no heartbeats, the client pings as often.
 	heartbeat = 20 * time.Second
-	// missedBeats is how many intervals a relay may be silent (B37).
-	missedBeats = 3
+	// missedHeartbeats is how many intervals a relay may be silent (B37).
+	missedHeartbeats = 3
 	// markBytes of messages are followed by a ping, whose pong shows that they have arrived.
 	markBytes = 8 << 10
 	// maxMessageBytes bounds one message of the relay.
@@ -59,8 +59,8 @@ type Peer struct {
 	answers int // that may be due at one time
 
 	// Tests override the wait between attempts and the timeouts above.
-	pause                           func(context.Context, time.Duration) error
-	open, close, heartbeat, minBeat time.Duration
+	pause                                func(context.Context, time.Duration) error
+	open, close, heartbeat, minHeartbeat time.Duration
 }
 
 func (p Peer) withDefaults() Peer {
@@ -69,7 +69,7 @@ func (p Peer) withDefaults() Peer {
 	}
 	for d, to := range map[*time.Duration]time.Duration{
 		&p.open: openTimeout, &p.close: closeTimeout, &p.heartbeat: heartbeat,
-		&p.minBeat: aepws.MinHeartbeatMillis * time.Millisecond,
+		&p.minHeartbeat: aepws.MinHeartbeatMillis * time.Millisecond,
 	} {
 		if *d == 0 {
 			*d = to
@@ -118,12 +118,12 @@ func (p *Peer) begin(ctx context.Context) (*connection, error) {
 	}
 	s.stop = context.AfterFunc(ctx, s.startCloseTimer)
 	s.wg.Go(func() { s.box.End(s.read()) })
-	beat, err := s.open(ctx)
+	heartbeat, err := s.open(ctx)
 	if err != nil {
 		s.end()
 		return nil, err
 	}
-	s.watch(beat)
+	s.watch(heartbeat)
 	return s, nil
 }
 
@@ -149,7 +149,7 @@ func (s *connection) dial(ctx context.Context) error {
 
 // open opens the aepws session and waits until it is ready (B31 to B36). It
 // returns the negotiated heartbeat interval, 0 for none.
-func (s *connection) open(ctx context.Context) (beat time.Duration, err error) {
+func (s *connection) open(ctx context.Context) (heartbeat time.Duration, err error) {
 	p := s.peer
 	err = s.say("session.opened", opening{
 		SessionID: p.SessionID, Version: aepws.Version,
@@ -184,10 +184,10 @@ func (s *connection) open(ctx context.Context) (beat time.Duration, err error) {
 				}
 				s.maxBytes = max(a.Capabilities.MaxBytes, 0)
 				if ms := a.Capabilities.HeartbeatMillis; ms > 0 {
-					beat = time.Duration(min(ms, aepws.MaxHeartbeatMillis)) * time.Millisecond
-					beat = max(beat, p.minBeat)
+					heartbeat = time.Duration(min(ms, aepws.MaxHeartbeatMillis)) * time.Millisecond
+					heartbeat = max(heartbeat, p.minHeartbeat)
 				}
-				return beat, nil
+				return heartbeat, nil
 			case aepws.KindEventRejected:
 				if a.Error.Retryable {
 					return 0, errors.New("the relay says " + a.Error.words())

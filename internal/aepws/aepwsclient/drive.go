@@ -102,8 +102,8 @@ func (p *publisher) sendQueued() error {
 func (p *publisher) launch() (texts [][]byte) {
 	for size := 0; len(p.queue) > 0 && size < markBytes; {
 		f := p.queue[0]
-		crowded := (f.needsAck || p.oneAtATime) && !p.room(len(f.text))
-		if crowded || p.ids[f.id] || time.Now().Before(p.later) {
+		noRoom := (f.needsAck || p.oneAtATime) && !p.room(len(f.text))
+		if noRoom || p.ids[f.id] || time.Now().Before(p.later) {
 			break
 		}
 		p.queue[0] = nil
@@ -137,7 +137,7 @@ func (p *publisher) launch() (texts [][]byte) {
 
 // remember records the line number of a best_effort event, in case it is
 // rejected.
-func (p *publisher) remember(f *flight) {
+func (p *publisher) remember(f *pendingLine) {
 	if len(p.order) == recentLines {
 		delete(p.recent, p.order[0])
 		p.order = p.order[1:]
@@ -163,15 +163,15 @@ func (p *publisher) accept(l line) {
 		p.drained, p.input = true, l.err
 		return
 	case l.Err == input.ErrTooLong:
-		p.refuse(&flight{line: l.Line}, fmt.Sprintf("longer than %d bytes (fixed limit)", maxLineBytes))
+		p.refuse(&pendingLine{line: l.Line}, fmt.Sprintf("longer than %d bytes (fixed limit)", maxLineBytes))
 		return
 	}
 	text, id, needsAck, err := p.filler.fill(l.Text, time.Now())
 	if err != nil {
-		p.refuse(&flight{line: l.Line}, l.Explain(input.AEPWS, client.Clean(err.Error())))
+		p.refuse(&pendingLine{line: l.Line}, l.Explain(input.AEPWS, client.Clean(err.Error())))
 		return
 	}
-	p.queue = append(p.queue, &flight{line: l.Line, id: id, text: text, needsAck: needsAck})
+	p.queue = append(p.queue, &pendingLine{line: l.Line, id: id, text: text, needsAck: needsAck})
 }
 
 // inFlightIndex returns the index in p.out of the line with this id, or -1. Answers come
@@ -180,11 +180,11 @@ func (p *publisher) inFlightIndex(id string) int {
 	if !p.ids[id] {
 		return -1
 	}
-	return slices.IndexFunc(p.out, func(f *flight) bool { return f.id == id })
+	return slices.IndexFunc(p.out, func(f *pendingLine) bool { return f.id == id })
 }
 
 // settle removes a line from those in flight.
-func (p *publisher) settle(at int) *flight {
+func (p *publisher) settle(at int) *pendingLine {
 	f := p.out[at]
 	// Move the few lines before it, not the thousands behind it.
 	copy(p.out[1:], p.out[:at])
@@ -197,7 +197,7 @@ func (p *publisher) settle(at int) *flight {
 	return f
 }
 
-func (p *publisher) refuse(f *flight, reason string) {
+func (p *publisher) refuse(f *pendingLine, reason string) {
 	p.stats.Refused++
 	p.o.Refused(f.line, reason)
 }
@@ -247,7 +247,7 @@ func (p *publisher) rejected(a *answer) {
 		delete(p.recent, a.Acknowledged)
 		p.stats.BestEffort--
 		p.unsure = max(p.unsure-1, 0)
-		p.refuse(&flight{line: number}, reason)
+		p.refuse(&pendingLine{line: number}, reason)
 		return
 	}
 	f := p.settle(at)

@@ -333,7 +333,7 @@ func TestDeadLetters(t *testing.T) {
 // B37, B39: a relay whose heartbeats stop is given up; heartbeats keep it, and
 // so do pings.
 func TestSilence(t *testing.T) {
-	beats := func(w *wire) {
+	heartbeats := func(w *wire) {
 		for range 6 {
 			w.say(w.a.AppendHeartbeat(nil, w.head("")))
 			time.Sleep(20 * time.Millisecond) // the beat itself
@@ -342,14 +342,14 @@ func TestSilence(t *testing.T) {
 	s := startScript(t, func(n int64, w *wire) {
 		w.ready(aepws.Capabilities{HeartbeatMillis: 20})
 		w.created(nil)
-		beats(w)
+		heartbeats(w)
 		if n >= 2 { // and again, if a busy machine has lost its beat
 			w.say(event(1))
 		}
 		w.hold()
 	})
 	c, p := newCollector(), at(t, s.URL)
-	p.minBeat = 20 * time.Millisecond
+	p.minHeartbeat = 20 * time.Millisecond
 	if err := startFollow(t, Options{Peer: p, Count: 1}, c).wait(t); err != nil {
 		t.Error(err)
 	}

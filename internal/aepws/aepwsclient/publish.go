@@ -68,7 +68,7 @@ type PublishStats struct {
 }
 
 // flight is one line that is sent until it has an answer.
-type flight struct {
+type pendingLine struct {
 	line     int64
 	id       string
 	text     []byte
@@ -90,8 +90,8 @@ type publisher struct {
 	drained bool  // the input has ended
 	input   error // of the input
 
-	queue []*flight       // to be sent, the oldest first
-	out   []*flight       // sent, without an answer, the oldest first
+	queue []*pendingLine  // to be sent, the oldest first
+	out   []*pendingLine  // sent, without an answer, the oldest first
 	bytes int             // of out
 	ids   map[string]bool // of out
 	later time.Time       // do not send before this time
@@ -217,7 +217,7 @@ func (p *publisher) requeue() {
 	p.ids = map[string]bool{}
 }
 
-func byLine(a, b *flight) int { return cmp.Compare(a.line, b.line) }
+func byLine(a, b *pendingLine) int { return cmp.Compare(a.line, b.line) }
 
 // tooBig looks for the line that made the relay close the connection. If only
 // one was in flight it is the culprit, unless a best_effort line preceded it.

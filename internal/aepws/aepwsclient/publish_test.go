@@ -212,7 +212,7 @@ func TestRetryableRefusal(t *testing.T) {
 	}
 	x := &publisher{link: new(client.Reconnector), o: PublishOptions{Refused: func(int64, string) {}}}
 	for n := 1; n <= lineTries; n++ {
-		x.out = []*flight{{id: "e", line: 1, tries: n - 1}}
+		x.out = []*pendingLine{{id: "e", line: 1, tries: n - 1}}
 		x.ids = map[string]bool{"e": true}
 		x.queue = nil
 		x.rejected(&answer{Acknowledged: "e", Error: errorBody{Code: "internal_error", Retryable: true}})
@@ -225,7 +225,7 @@ func TestRetryableRefusal(t *testing.T) {
 // Covers B70.
 func TestRateLimitUsesUpNoTries(t *testing.T) {
 	x := &publisher{link: new(client.Reconnector), o: PublishOptions{Refused: func(int64, string) {}}}
-	x.out = []*flight{{id: "e", tries: lineTries - 1}}
+	x.out = []*pendingLine{{id: "e", tries: lineTries - 1}}
 	x.ids = map[string]bool{"e": true}
 	a := answer{Acknowledged: "e", Error: errorBody{Retryable: true}}
 	a.Error.Details.Reason = aepws.ReasonRateLimited
@@ -302,7 +302,7 @@ func TestBestEffort(t *testing.T) {
 func TestRememberBound(t *testing.T) {
 	p := &publisher{link: new(client.Reconnector), recent: map[string]int64{}}
 	for i := range int64(3 * recentLines) {
-		p.remember(&flight{id: fmt.Sprint(i), line: i})
+		p.remember(&pendingLine{id: fmt.Sprint(i), line: i})
 	}
 	if len(p.recent) != recentLines || len(p.order) != recentLines || p.recent["3071"] != 3071 {
 		t.Errorf("%d, %d", len(p.recent), len(p.order))

@@ -78,7 +78,7 @@ func TestTheWindowFitsTheLink(t *testing.T) {
 
 // Covers R4293.
 func TestTheWindowBoundsMemory(t *testing.T) {
-	p := &publisher{out: make([]*flight, windowLines-1), bytes: windowBytes - 100}
+	p := &publisher{out: make([]*pendingLine, windowLines-1), bytes: windowBytes - 100}
 	now := time.Now()
 	p.window.Record(1, 10*windowBytes, now, now)
 	if !p.room(100) || p.room(101) {

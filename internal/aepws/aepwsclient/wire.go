@@ -154,9 +154,9 @@ func (s *connection) read() error {
 // watch has the wire close the connection if the relay's pings and heartbeats stop (B37,
 // B39) or, without heartbeats, a ping goes unanswered. Time spent waiting for a
 // slow sink does not count.
-func (s *connection) watch(beat time.Duration) {
-	s.wire.Watchdog.SetLimit(missedBeats * cmp.Or(beat, s.peer.heartbeat))
-	if beat == 0 {
+func (s *connection) watch(heartbeat time.Duration) {
+	s.wire.Watchdog.SetLimit(missedHeartbeats * cmp.Or(heartbeat, s.peer.heartbeat))
+	if heartbeat == 0 {
 		s.wg.Go(func() {
 			for client.Pause(s.ctx, s.peer.heartbeat) == nil {
 				s.wire.Probe()

@@ -164,8 +164,8 @@ func TestUndeliveredLetters(t *testing.T) {
 		n.f.reject(n, &codec.RejectRequest{EventID: fmt.Appendf(nil, "e%d", i+1)})
 		r.passTime(time.Second)
 	}
-	if owed := named.conn.QueuedBytes(); owed > maxLetterBacklog+60_000 {
-		t.Errorf("%d bytes of dead letters wait", owed)
+	if unsent := named.conn.QueuedBytes(); unsent > maxLetterBacklog+60_000 {
+		t.Errorf("%d bytes of dead letters wait", unsent)
 	}
 	if heard := 20 - r.hub.counts.lettersUndelivered.Load(); heard < 5 || heard > 7 {
 		t.Errorf("%d dead letters were sent", heard)
@@ -254,8 +254,8 @@ func TestDueWhileStalled(t *testing.T) {
 	n.only(0)
 	r.publish(eventOf{})
 	r.passTime(2 * time.Second)
-	if owed := n.conn.QueuedBytes(); owed > 300 {
-		t.Errorf("B58: %d bytes are owed to a socket that takes nothing", owed)
+	if unsent := n.conn.QueuedBytes(); unsent > 300 {
+		t.Errorf("B58: %d bytes are owed to a socket that takes nothing", unsent)
 	}
 	n.Room(-1)
 	r.run()

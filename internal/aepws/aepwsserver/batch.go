@@ -124,9 +124,9 @@ func (b *batch) build(id string, dropped int64) {
 	}
 }
 
-// cut returns the largest end for which frames[first:end] needs at most room
+// endWithin returns the largest end for which frames[first:end] needs at most room
 // acknowledgements.
-func (b *batch) cut(first, room int) int {
+func (b *batch) endWithin(first, room int) int {
 	if b.reliable <= room {
 		return len(b.frames)
 	}
@@ -148,7 +148,7 @@ func (b *batch) cut(first, room int) int {
 func (b *batch) send(f *feed, peer *serve.Peer, s *sub, first int) (end int) {
 	to := len(b.frames)
 	if b.reliable > 0 {
-		to = b.cut(first, s.room())
+		to = b.endWithin(first, s.room())
 	}
 	if first == to {
 		return to

@@ -18,12 +18,12 @@ import (
 type realRig struct {
 	*feedRig
 	events *aepwsstore.Log
-	bell   chan struct{}
+	woken  chan struct{}
 }
 
 func newRealRig(t *testing.T, cfg feedConfig, log aepwsstore.Config) *realRig {
 	t.Helper()
-	x := &realRig{feedRig: &feedRig{t: t, clock: simloop.NewClock(), jobs: &heldJobs{}}, bell: make(chan struct{}, 1)}
+	x := &realRig{feedRig: &feedRig{t: t, clock: simloop.NewClock(), jobs: &heldJobs{}}, woken: make(chan struct{}, 1)}
 	var ready sync.WaitGroup // the log is open before the hub is there
 	ready.Add(1)
 	log.Path = filepath.Join(t.TempDir(), "aepws.db")
@@ -47,7 +47,7 @@ func newRealRig(t *testing.T, cfg feedConfig, log aepwsstore.Config) *realRig {
 	for _, l := range x.loops {
 		l.Bind(func() error {
 			select {
-			case x.bell <- struct{}{}:
+			case x.woken <- struct{}{}:
 			default:
 			}
 			return nil
@@ -70,7 +70,7 @@ func (x *realRig) await(what string, cond func() bool) {
 			l.Loop.Turn()
 		}
 		select {
-		case <-x.bell:
+		case <-x.woken:
 		case <-time.After(time.Millisecond):
 		}
 	}

@@ -339,8 +339,8 @@ func (m *feedModel) hearAll() {
 		if n.unacked != nil && n.unacked.used > n.unacked.plan.unacked {
 			m.t.Errorf("%s: B60: %d are unacknowledged", n.id, n.unacked.used)
 		}
-		if owed := n.conn.QueuedBytes(); owed > 20_000 {
-			m.t.Errorf("%s: case 38: %d bytes are owed, answers included", n.id, owed)
+		if unsent := n.conn.QueuedBytes(); unsent > 20_000 {
+			m.t.Errorf("%s: case 38: %d bytes are owed, answers included", n.id, unsent)
 		}
 	}
 }
@@ -354,12 +354,12 @@ func (m *feedModel) atRest(s *modelSub) {
 	if s.hasReply && !s.replayed && !m.full(s.n) {
 		m.t.Errorf("%s: B52: it has room, and its replay does not end", s.name)
 	}
-	owed, firm := m.between(s, s.last, int64(len(m.events)+1))
-	if firm == 0 && owed > 0 { // what had left the log may have been dropped, which the next event tells
-		owed, _ = m.between(s, max(s.last, m.log.State().Evicted, m.hub.tail.oldest()-1), int64(len(m.events)+1))
+	undelivered, firm := m.between(s, s.last, int64(len(m.events)+1))
+	if firm == 0 && undelivered > 0 { // what had left the log may have been dropped, which the next event tells
+		undelivered, _ = m.between(s, max(s.last, m.log.State().Evicted, m.hub.tail.oldest()-1), int64(len(m.events)+1))
 	}
-	if owed > 0 && !m.full(s.n) {
-		m.t.Errorf("%s: it has room, got %d last and is owed %d events of %d", s.name, s.last, owed, len(m.events))
+	if undelivered > 0 && !m.full(s.n) {
+		m.t.Errorf("%s: it has room, got %d last and is owed %d events of %d", s.name, s.last, undelivered, len(m.events))
 	}
 }
 

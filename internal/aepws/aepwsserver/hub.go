@@ -81,7 +81,7 @@ func newHub(cfg hubSettings, s store, j jobs) *hub {
 func (h *hub) committed(batch []aepwsstore.Stored) {
 	h.tail.append(batch)
 	h.hideInTail(h.tail.next() - int64(len(batch)))
-	h.ring()
+	h.wakeLoops()
 }
 
 // skipped moves the tail past events that left the log before this relay read
@@ -89,10 +89,10 @@ func (h *hub) committed(batch []aepwsstore.Stored) {
 // on the log's goroutine.
 func (h *hub) skipped(last int64) {
 	h.tail.begin(last)
-	h.ring()
+	h.wakeLoops()
 }
 
-func (h *hub) ring() {
+func (h *hub) wakeLoops() {
 	for _, f := range h.feeds {
 		f.w.Loop().Ring()
 	}

@@ -177,13 +177,13 @@ func (k *socket) sendAnswers() {
 		k.finishLeaving()
 		return
 	}
-	if k.owes() {
+	if k.hasUnsent() {
 		k.holdIfOverfull()
 	}
 	k.wakeIfRoom()
 }
 
-func (k *socket) owes() bool { return k.conn.QueuedBytes() > 0 }
+func (k *socket) hasUnsent() bool { return k.conn.QueuedBytes() > 0 }
 
 // writeAnswers encodes the replies into one buffer and sends them.
 func (k *socket) writeAnswers(list []*publication) {

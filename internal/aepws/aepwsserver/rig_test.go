@@ -36,7 +36,7 @@ const (
 type rig struct {
 	t       testing.TB
 	clock   *simloop.Clock
-	bell    chan struct{}
+	woken   chan struct{}
 	loops   []*simloop.Loop
 	workers []*serve.Worker
 	log     *aepwsstore.Log
@@ -68,7 +68,7 @@ func newRig(t testing.TB, cfg rigConfig) *rig {
 	if cfg.settings != nil {
 		cfg.settings(&set)
 	}
-	r := &rig{t: t, clock: simloop.NewClock(), bell: make(chan struct{}, 1), budget: serve.NewBudget(64 << 20)}
+	r := &rig{t: t, clock: simloop.NewClock(), woken: make(chan struct{}, 1), budget: serve.NewBudget(64 << 20)}
 	r.gate = make(chan struct{})
 	r.letGo = sync.OnceFunc(func() { close(r.gate) })
 	cfg.log.Path = filepath.Join(t.TempDir(), "aepws.db")
@@ -96,7 +96,7 @@ func newRig(t testing.TB, cfg rigConfig) *rig {
 	shared := serve.Config{Handler: r.surface, Budget: r.budget, Refusals: r.surface.Refusals, Compress: cfg.compress}
 	for i := range max(cfg.loops, 1) {
 		l := simloop.NewLoop(i, r.clock)
-		l.Bind(r.ring)
+		l.Bind(r.wake)
 		l.BindHop(func(f func()) { f() })
 		r.loops = append(r.loops, l)
 		r.workers = append(r.workers, serve.NewWorker(shared, l.Loop, fanout.NewSet(l.Loop, events, buffers, fanout.Limits{})))
@@ -156,9 +156,9 @@ func (r *rig) finish() {
 }
 
 // ring asks for a turn of the loops. Any goroutine.
-func (r *rig) ring() error {
+func (r *rig) wake() error {
 	select {
-	case r.bell <- struct{}{}:
+	case r.woken <- struct{}{}:
 	default:
 	}
 	return nil
@@ -173,7 +173,7 @@ func (r *rig) run() {
 			busy = l.Poll() > 0 || busy
 		}
 		select {
-		case <-r.bell:
+		case <-r.woken:
 			busy = true
 			for _, l := range r.loops {
 				l.Loop.Turn()
@@ -193,8 +193,8 @@ func (r *rig) await(what string, cond func() bool) {
 	limit := time.After(patience)
 	for r.run(); !cond(); r.run() {
 		select {
-		case <-r.bell:
-			_ = r.ring()
+		case <-r.woken:
+			_ = r.wake()
 		case <-time.After(time.Millisecond): // the log's state changes without a ring
 		case <-limit:
 			r.t.Fatalf("not within %v: %s", patience, what)

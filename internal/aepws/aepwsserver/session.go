@@ -58,10 +58,10 @@ type session struct {
 	credential credential
 	heartbeat  time.Duration // in force (B36); 0 is none
 
-	now    time.Duration // time of the last input (AEPWS-5)
-	openBy time.Duration // OPENED: B40
-	beatAt time.Duration // READY: next Ping and heartbeat
-	pongBy time.Duration // READY: B37
+	now         time.Duration // time of the last input (AEPWS-5)
+	openBy      time.Duration // OPENED: B40
+	heartbeatAt time.Duration // READY: next Ping and heartbeat
+	pongBy      time.Duration // READY: B37
 }
 
 // name returns the session_id for outgoing events; empty means null.

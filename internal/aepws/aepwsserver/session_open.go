@@ -105,7 +105,7 @@ func (s *session) registered(in *input, do []action) []action {
 		s.heartbeat = 0
 		return append(do, action{kind: actStopTimer})
 	}
-	s.beatAt = s.now + s.heartbeat
+	s.heartbeatAt = s.now + s.heartbeat
 	s.pongBy = s.now + pongIntervals*s.heartbeat
-	return append(do, action{kind: actSetTimer, at: s.beatAt})
+	return append(do, action{kind: actSetTimer, at: s.heartbeatAt})
 }

@@ -19,7 +19,7 @@ type watcher struct {
 	timer          time.Duration // 0: none is set
 	openedAt       time.Duration
 	lastPong       time.Duration // or READY
-	nextBeat       time.Duration // T after the last or, after a pause, after now
+	nextHeartbeat  time.Duration // T after the last or, after a pause, after now
 	registers      int
 	unregisters    int
 	refused, taken bool // by the directory, by another connection
@@ -74,11 +74,11 @@ func (w *watcher) timers(before *session, in *stimulus) {
 		case actStopTimer:
 			w.timer = 0
 		case actSendPing:
-			if before.state != stateReady || w.now < w.nextBeat || in.kind != inTick {
-				w.failf("ping at %v, the next is due at %v", w.now, w.nextBeat)
+			if before.state != stateReady || w.now < w.nextHeartbeat || in.kind != inTick {
+				w.failf("ping at %v, the next is due at %v", w.now, w.nextHeartbeat)
 			}
-			if w.nextBeat += before.heartbeat; w.nextBeat <= w.now {
-				w.nextBeat = w.now + before.heartbeat
+			if w.nextHeartbeat += before.heartbeat; w.nextHeartbeat <= w.now {
+				w.nextHeartbeat = w.now + before.heartbeat
 			}
 		}
 	}
@@ -159,7 +159,7 @@ func (w *watcher) moves(before *session, in *stimulus) {
 	case before.state == stateCreated && w.s.state == stateOpened:
 		w.openedAt = w.now
 	case before.state == stateOpened && w.s.state == stateReady:
-		w.lastPong, w.nextBeat, w.wasReady = w.now, w.now+w.s.heartbeat, true
+		w.lastPong, w.nextHeartbeat, w.wasReady = w.now, w.now+w.s.heartbeat, true
 		if w.s.id == "" || w.s.registering || w.do[0].kind != actSendReady {
 			w.failf("READY as %q with %s", w.s.id, actionTexts(w.do))
 		}
@@ -177,7 +177,7 @@ func (w *watcher) moves(before *session, in *stimulus) {
 		w.over(before, in)
 	case w.s.state == stateOpened && (w.timer == 0 || w.timer > w.openedAt+w.settings.openTimeout):
 		w.failf("OPENED since %v with timer %v", w.openedAt, w.timer)
-	case w.s.state == stateReady && w.s.heartbeat > 0 && (w.timer == 0 || w.timer > w.nextBeat):
+	case w.s.state == stateReady && w.s.heartbeat > 0 && (w.timer == 0 || w.timer > w.nextHeartbeat):
 		w.failf("READY with timer %v at %v, interval %v", w.timer, w.now, w.s.heartbeat)
 	case w.s.state == stateReady && w.s.heartbeat == 0 && w.timer != 0:
 		w.failf("READY without interval with timer %v", w.timer)
@@ -189,16 +189,16 @@ func (w *watcher) over(before *session, in *stimulus) {
 	if w.wasReady {
 		wantEnds = 1
 	}
-	owed := w.registers
+	registered := w.registers
 	if w.refused {
-		owed--
+		registered--
 	}
 	if w.taken {
-		owed--
+		registered--
 	}
 	silent := in.kind == inLost || before.state == stateCreated && in.kind != inUpgraded
-	if w.ends != wantEnds || w.unregisters != owed || w.timer != 0 || (w.closes == 0) != silent {
-		w.failf("%s in %v: %s; %d registered, timer %v", inputNames[in.kind], before.state, actionTexts(w.do), owed, w.timer)
+	if w.ends != wantEnds || w.unregisters != registered || w.timer != 0 || (w.closes == 0) != silent {
+		w.failf("%s in %v: %s; %d registered, timer %v", inputNames[in.kind], before.state, actionTexts(w.do), registered, w.timer)
 	}
 }
 

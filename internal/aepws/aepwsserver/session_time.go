@@ -38,12 +38,12 @@ func (s *session) tick(do []action) []action {
 			pongIntervals, s.heartbeat.Milliseconds())
 		return fault(do, aepws.SessionTimeout, message, closeGoingAway)
 	}
-	if s.now >= s.beatAt {
+	if s.now >= s.heartbeatAt {
 		do = append(do, action{kind: actSendPing}, action{kind: actSendHeartbeat})
-		s.beatAt += s.heartbeat
-		if s.beatAt <= s.now {
-			s.beatAt = s.now + s.heartbeat
+		s.heartbeatAt += s.heartbeat
+		if s.heartbeatAt <= s.now {
+			s.heartbeatAt = s.now + s.heartbeat
 		}
 	}
-	return append(do, action{kind: actSetTimer, at: min(s.beatAt, s.pongBy)})
+	return append(do, action{kind: actSetTimer, at: min(s.heartbeatAt, s.pongBy)})
 }

@@ -221,8 +221,8 @@ func TestStalledCostNothing(t *testing.T) {
 		t.Errorf("%d deliveries", got)
 	}
 	for i, n := range stalled {
-		if owed := n.conn.QueuedBytes(); owed > 450 {
-			t.Errorf("line %d owes %d bytes", i, owed)
+		if unsent := n.conn.QueuedBytes(); unsent > 450 {
+			t.Errorf("line %d owes %d bytes", i, unsent)
 		}
 		if n.unacked != nil && n.unacked.used > 1 {
 			t.Errorf("line %d: %d unacknowledged", i, n.unacked.used)

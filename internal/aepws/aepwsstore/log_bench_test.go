@@ -25,7 +25,7 @@ func BenchmarkAppend(b *testing.B) {
 				before := l.Stats()
 				b.ReportAllocs()
 				b.ResetTimer()
-				flood(b, l, b.N, open)
+				appendMany(b, l, b.N, open)
 				b.StopTimer()
 				st := l.Stats()
 				b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "events/s")
@@ -38,10 +38,10 @@ func BenchmarkAppend(b *testing.B) {
 		var slow, fast time.Duration
 		for b.Loop() {
 			began := time.Now()
-			flood(b, one, 1024, 1024)
+			appendMany(b, one, 1024, 1024)
 			slow += time.Since(began)
 			began = time.Now()
-			flood(b, many, 1024, 1024)
+			appendMany(b, many, 1024, 1024)
 			fast += time.Since(began)
 		}
 		b.ReportMetric(slow.Seconds()/fast.Seconds(), "times")
@@ -61,7 +61,7 @@ func filled(b *testing.B, change func(*Config)) *Log {
 }
 
 // flood appends n events, open of them at a time.
-func flood(b *testing.B, l *Log, n, open int) {
+func appendMany(b *testing.B, l *Log, n, open int) {
 	base := l.Newest() // ids of an earlier flood are others
 	free := make(chan struct{}, open)
 	var waiting sync.WaitGroup

@@ -31,7 +31,7 @@ func (r *loopRig) stalledAt1(query string) *wire {
 
 // F30, F34: a consumer that takes little is owed one frame at most, the one half
 // written, and reads the ring when its socket is ready.
-func TestOwesOneFrame(t *testing.T) {
+func TestQueuesOneFrame(t *testing.T) {
 	r := newLoopRig(t, bounded(100))
 	w := r.subscribe("")
 	w.Stall()
@@ -41,8 +41,8 @@ func TestOwesOneFrame(t *testing.T) {
 	const frame = size + 4
 	for n := int64(1); n <= 20; n++ {
 		c := r.only()
-		if owed := c.peer.QueuedBytes(); owed <= 0 || owed > frame {
-			t.Fatalf("F34: %d bytes are owed, a frame has %d", owed, frame)
+		if unsent := c.peer.QueuedBytes(); unsent <= 0 || unsent > frame {
+			t.Fatalf("F34: %d bytes are owed, a frame has %d", unsent, frame)
 		}
 		w.Room(frame)
 		r.run()
@@ -309,8 +309,8 @@ func TestManyStalled(t *testing.T) {
 		}
 	}
 	for _, c := range r.surface.feeds[0].behind {
-		if owed := c.peer.QueuedBytes(); owed > frame {
-			t.Fatalf("F37: %d bytes are owed", owed)
+		if unsent := c.peer.QueuedBytes(); unsent > frame {
+			t.Fatalf("F37: %d bytes are owed", unsent)
 		}
 	}
 	if n := writes() - before; n != 0 {

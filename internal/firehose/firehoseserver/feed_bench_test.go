@@ -10,7 +10,7 @@ import (
 )
 
 // crowd returns a rig with so many live consumers whose sockets keep nothing.
-func crowd(t testing.TB, count, replayFrames int) *loopRig {
+func rigWithConsumers(t testing.TB, count, replayFrames int) *loopRig {
 	cfg := bounded(replayFrames)
 	cfg.Settings.MaxConsumers = count + 1
 	r := newLoopRig(t, cfg)
@@ -30,7 +30,7 @@ func (r *loopRig) later() time.Time { return r.clock.Now().Add(time.Hour) }
 // A pass, and the catching up of one consumer, allocate nothing.
 func TestDeliveryAllocates(t *testing.T) {
 	const runs = 50
-	r := crowd(t, 100, 100_000)
+	r := rigWithConsumers(t, 100, 100_000)
 	old := r.subscribe("")
 	old.Stall()
 	old.Socket.Forget = true
@@ -66,7 +66,7 @@ func BenchmarkPass(b *testing.B) {
 	for _, count := range []int{1000, 10_000} {
 		for _, frames := range []int{1, 16} {
 			b.Run(fmt.Sprintf("consumers=%d/frames=%d", count, frames), func(b *testing.B) {
-				r := crowd(b, count, 1000)
+				r := rigWithConsumers(b, count, 1000)
 				f := r.surface.feeds[0]
 				b.ReportAllocs()
 				b.ResetTimer()
@@ -89,7 +89,7 @@ func BenchmarkCatchUp(b *testing.B) {
 	for _, size := range []int{400, 4000} {
 		b.Run(fmt.Sprintf("size=%d", size), func(b *testing.B) {
 			const frames = 10_000
-			r := crowd(b, 1, frames)
+			r := rigWithConsumers(b, 1, frames)
 			for range frames {
 				r.put(KindCommit, size)
 			}
@@ -116,7 +116,7 @@ func BenchmarkCatchUp(b *testing.B) {
 // BenchmarkManyBehind is the look at consumers that are all behind.
 func BenchmarkManyBehind(b *testing.B) {
 	const count = 1000
-	r := crowd(b, count, 1<<20)
+	r := rigWithConsumers(b, count, 1<<20)
 	for _, w := range r.wires {
 		w.Stall()
 	}

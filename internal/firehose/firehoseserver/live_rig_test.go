@@ -129,7 +129,7 @@ func newLiveRig(t testing.TB, change func(*Settings, *Parts)) *liveRig {
 	r.ring = stream.NewRing(stream.Bounds{Frames: cfg.ReplayFrames, Bytes: cfg.ReplayBytes})
 	r.producer = NewProducer(Config{
 		Ring: r.ring, Numbers: numbers, MaxFrameBytes: cfg.MaxFrameBytes,
-		Published: func() { r.surface.Ring() },
+		Published: func() { r.surface.Wake() },
 	})
 	parts.Producer, parts.Ring = r.producer, r.ring
 	r.surface = NewSurface(cfg, parts)

@@ -74,7 +74,7 @@ func newLoopRig(t testing.TB, cfg rigConfig) *loopRig {
 	r.ring = stream.NewRing(stream.Bounds{Frames: set.ReplayFrames, Bytes: set.ReplayBytes})
 	r.producer = NewProducer(Config{
 		Ring: r.ring, Numbers: numbers, MaxFrameBytes: set.MaxFrameBytes,
-		Published: func() { r.surface.Ring() },
+		Published: func() { r.surface.Wake() },
 		Failed:    func(err error) { t.Errorf("producer: %v", err) },
 	})
 	r.surface = NewSurface(set, Parts{Log: slog.New(slog.DiscardHandler), Producer: r.producer, Ring: r.ring})

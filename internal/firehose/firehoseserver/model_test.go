@@ -292,14 +292,14 @@ func (m *model) compare() {
 		alive++
 		index, size := m.given(c)
 		next := m.next(c, index)
-		owed := c.c.peer.QueuedBytes()
+		unsent := c.c.peer.QueuedBytes()
 		switch {
 		case next < len(m.frames) && m.frames[next].seq <= outdated:
 			m.t.Errorf("%s: F32: its next frame, %d, is gone and it was not told", c.name, m.frames[next].seq)
-		case next < len(m.frames) && owed == 0:
+		case next < len(m.frames) && unsent == 0:
 			m.t.Errorf("%s: F30: it has room and was not given frame %d", c.name, m.frames[next].seq)
-		case owed > max(size, c.head):
-			m.t.Errorf("%s: F34: %d bytes are owed and the last frame has %d", c.name, owed, size)
+		case unsent > max(size, c.head):
+			m.t.Errorf("%s: F34: %d bytes are owed and the last frame has %d", c.name, unsent, size)
 		}
 	}
 	if n := m.surface.Counters(); n.Consumers != alive || n.TooSlow != m.slow {

@@ -113,8 +113,8 @@ func (s *Surface) Attach(workers []*serve.Worker) {
 	}
 }
 
-// Ring wakes the loops. It implements Config.Published.
-func (s *Surface) Ring() {
+// Wake wakes the loops. It implements Config.Published.
+func (s *Surface) Wake() {
 	for _, f := range s.feeds {
 		f.w.Loop().Ring()
 	}
@@ -124,7 +124,7 @@ func (s *Surface) Ring() {
 // makes the loops sweep. Call it at least twice a second, so that a sweep takes
 // effect within a second (F33).
 func (s *Surface) Tick() {
-	s.Ring()
+	s.Wake()
 	s.parts.Ring.Tick()
 }
 

@@ -64,7 +64,7 @@ func (h *host) endOfBacklog(ctx context.Context) (int64, error) {
 	var latest atomic.Int64
 	c.workers.Go(func() {
 		defer cancel()
-		c.skim(&latest)
+		c.trackLatest(&latest)
 	})
 	var last int64
 	for rounds := 0; rounds < quietRounds; {
@@ -83,7 +83,7 @@ func (h *host) endOfBacklog(ctx context.Context) (int64, error) {
 }
 
 // skim notes the highest number until the stream ends.
-func (c *connection) skim(latest *atomic.Int64) {
+func (c *connection) trackLatest(latest *atomic.Int64) {
 	for c.frame.Kind() != firehose.KindError {
 		if _, err := c.read(); err != nil {
 			return

@@ -153,13 +153,13 @@ func (d *Device) keepManifest(m *synccrypt.Manifest) error {
 	if err != nil {
 		return err
 	}
-	if err := d.store.OweBlob(m.BlobID); err != nil {
+	if err := d.store.QueueBlob(m.BlobID); err != nil {
 		return err
 	}
 	if _, err := d.write(devicestore.Edit{Key: devicestore.Key{Table: blobTable, ID: m.BlobID}, Data: row}); err != nil {
 		return err
 	}
-	if err := d.store.OweBlob(m.BlobID); err != nil {
+	if err := d.store.QueueBlob(m.BlobID); err != nil {
 		d.o.Log.Warn("cannot queue an attachment for upload again", "err", err) // it is already queued
 	}
 	d.wrote()

@@ -14,9 +14,9 @@ import (
 // maxReseedPause is the longest pause between automatic re-seeds.
 const maxReseedPause = time.Hour
 
-// laneAfter returns the back-off after a relay error (D34), given the previous
+// backoffAfter returns the back-off after a relay error (D34), given the previous
 // one.
-func (d *Device) laneAfter(err error, before devicestore.Lane) devicestore.Lane {
+func (d *Device) backoffAfter(err error, before devicestore.Backoff) devicestore.Backoff {
 	pause, reason := d.o.Pace, "network: "+printable(err.Error())
 	if f, ok := errors.AsType[*fault](err); ok {
 		// The fault may be brief or permanent, so back off exponentially.
@@ -38,7 +38,7 @@ func (d *Device) laneAfter(err error, before devicestore.Lane) devicestore.Lane 
 	} else if errors.Is(err, errChunkDamaged) {
 		pause, reason = d.o.TerminalPause, "damaged file"
 	}
-	return devicestore.Lane{Until: d.o.Now().Add(pause), Reason: reason, Fails: before.Fails + 1}
+	return devicestore.Backoff{Until: d.o.Now().Add(pause), Reason: reason, Fails: before.Fails + 1}
 }
 
 // terminal reports whether an immediate retry would get the same status:
@@ -81,10 +81,10 @@ func (l *link) settle(ctx context.Context, push bool, err error) error {
 		before = rel.Push
 	}
 	if err == nil {
-		if before == (devicestore.Lane{}) {
+		if before == (devicestore.Backoff{}) {
 			return nil
 		}
-		return local(l.d.store.SetLane(l.relay, push, devicestore.Lane{}))
+		return local(l.d.store.SetBackoff(l.relay, push, devicestore.Backoff{}))
 	}
 	if !causedByRelay(ctx, err) {
 		return err
@@ -99,12 +99,12 @@ func (l *link) settle(ctx context.Context, push bool, err error) error {
 			return local(stored) // another process has just re-keyed, and closed the old owner
 		}
 	}
-	lane := l.d.laneAfter(err, before)
+	backoff := l.d.backoffAfter(err, before)
 	if wait, ok := errors.AsType[*waitReseed](err); ok {
-		lane.Until = wait.until
-		lane.Reason = "waiting before sending all rows again"
+		backoff.Until = wait.until
+		backoff.Reason = "waiting before sending all rows again"
 	}
-	if stored = errors.Join(stored, l.d.store.SetLane(l.relay, push, lane)); stored != nil {
+	if stored = errors.Join(stored, l.d.store.SetBackoff(l.relay, push, backoff)); stored != nil {
 		return errors.Join(err, local(stored))
 	}
 	return err

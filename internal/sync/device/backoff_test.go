@@ -71,11 +71,11 @@ func TestAnswers(t *testing.T) {
 				s.on(route, a.answer)
 				put(t, d, "x", "1")
 				_, err := d.Sync(t.Context(), SyncOptions{})
-				lane := laneOf(t, d, push)
-				if err == nil || lane.Reason != a.reason || !lane.Until.Equal(c.now().Add(a.pause)) || lane.Fails != 1 {
-					t.Errorf("%+v at %v, %v", lane, c.now(), err)
+				backoff := backoffOf(t, d, push)
+				if err == nil || backoff.Reason != a.reason || !backoff.Until.Equal(c.now().Add(a.pause)) || backoff.Fails != 1 {
+					t.Errorf("%+v at %v, %v", backoff, c.now(), err)
 				}
-				if free := laneOf(t, d, !push); free.Reason != "" || !free.Until.IsZero() || s.count(other) == 0 {
+				if free := backoffOf(t, d, !push); free.Reason != "" || !free.Until.IsZero() || s.count(other) == 0 {
 					t.Errorf("the other lane has %+v", free)
 				}
 				s.count(route)
@@ -88,7 +88,7 @@ func TestAnswers(t *testing.T) {
 					once(true)
 					want(1, "a local write in a back-off")
 				}
-				c.set(laneOf(t, d, push).Until.Add(-time.Millisecond))
+				c.set(backoffOf(t, d, push).Until.Add(-time.Millisecond))
 				once(false)
 				want(0, "the poller a moment before")
 				c.advance(time.Millisecond)
@@ -211,7 +211,7 @@ func TestNotFoundWithCursor(t *testing.T) {
 		t.Fatalf("%+v, %v", a, err)
 	}
 	s.on("pull", say(404, `{"error":"unknown_owner"}`))
-	if rel := relayOf(t, d); rel.Cursor != "70" || rel.Acked || rel.Owed != 0 {
+	if rel := relayOf(t, d); rel.Cursor != "70" || rel.Acked || rel.Unsent != 0 {
 		t.Fatalf("%+v", rel)
 	}
 	// A push would make the owner anew at the relay, and hide that it was lost.

@@ -30,7 +30,7 @@ type house struct {
 	t        *testing.T
 	dir      string
 	settings []string
-	door     *httptest.Server
+	proxy    *httptest.Server
 	relay    *relay.Relay
 
 	mu sync.Mutex
@@ -63,7 +63,7 @@ func newHouse(t *testing.T, settings ...string) *house {
 		ErrorLog:     log.New(io.Discard, "", 0),
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	}
-	h.door = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h.proxy = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/v1/blobs/") && r.Method != http.MethodPost {
 			map[string]*atomic.Int64{"HEAD": &h.heads, "PUT": &h.puts, "GET": &h.gets}[r.Method].Add(1)
 		}
@@ -75,7 +75,7 @@ func newHouse(t *testing.T, settings ...string) *house {
 		}
 	}))
 	t.Cleanup(func() {
-		h.door.Close()
+		h.proxy.Close()
 		testrelay.Stop(t, h.relay)
 	})
 	h.start()
@@ -128,12 +128,12 @@ func (h *house) account(credential string) (a account, known, closed bool) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	req, err := http.NewRequestWithContext(h.t.Context(), "GET", h.door.URL+"/v1/status?ownerId="+id.OwnerID, nil)
+	req, err := http.NewRequestWithContext(h.t.Context(), "GET", h.proxy.URL+"/v1/status?ownerId="+id.OwnerID, nil)
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	req.Header.Set("Authorization", "Bearer "+id.RelayAuth)
-	resp, err := h.door.Client().Do(req)
+	resp, err := h.proxy.Client().Do(req)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func newTestDevice(t *testing.T, credential, name string, houses ...*house) *Dev
 	}
 	t.Cleanup(func() { _ = d.Close() })
 	for _, h := range houses {
-		if err := d.AddRelay(h.door.URL); err != nil {
+		if err := d.AddRelay(h.proxy.URL); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -216,7 +216,7 @@ func TestFetchResumes(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "out")
 	err := b.FetchFile(t.Context(), m.BlobID, path, nil)
 	var named *ChunkError
-	if !errors.As(err, &named) || !errors.Is(err, ErrChunk) || named.Relay != h.door.URL || named.Blob != m.BlobID {
+	if !errors.As(err, &named) || !errors.Is(err, ErrChunk) || named.Relay != h.proxy.URL || named.Blob != m.BlobID {
 		t.Fatalf("the cut is %v", err)
 	}
 	for _, name := range []string{path, path + ".part"} {
@@ -305,7 +305,7 @@ func TestWrongChunks(t *testing.T) {
 			var out bytes.Buffer
 			err := b.Fetch(t.Context(), m.BlobID, &out, nil)
 			var named *ChunkError
-			if !errors.As(err, &named) || named.Relay != liar.door.URL || named.Index != 0 || named.Hash != m.Chunks[0].Hash {
+			if !errors.As(err, &named) || named.Relay != liar.proxy.URL || named.Index != 0 || named.Hash != m.Chunks[0].Hash {
 				t.Errorf("refused as %v", err)
 			}
 			if name != "longer" && !errors.Is(err, errChunkHash) {
@@ -317,11 +317,11 @@ func TestWrongChunks(t *testing.T) {
 			if n := countRefusals(t, b, reasonBadChunk); n != 1 {
 				t.Errorf("%d refusals are counted", n)
 			}
-			if err := b.AddRelay(honest.door.URL); err != nil {
+			if err := b.AddRelay(honest.proxy.URL); err != nil {
 				t.Fatal(err)
 			}
 			wantBlob(t, b, m.BlobID, data)
-			if err := b.RemoveRelay(honest.door.URL); err != nil {
+			if err := b.RemoveRelay(honest.proxy.URL); err != nil {
 				t.Fatal(err)
 			}
 			liar.set(nil, nil)

@@ -44,7 +44,7 @@ func TestEndlessPages(t *testing.T) {
 		d, s, c := scripted(t, Options{})
 		s.on("pull", rising(event(d.author(t))))
 		_, err := d.Sync(t.Context(), SyncOptions{})
-		if err == nil || refusals(t, d, reasonNoProgress) != 1 || laneOf(t, d, false).Reason != reasonNoProgress {
+		if err == nil || refusals(t, d, reasonNoProgress) != 1 || backoffOf(t, d, false).Reason != reasonNoProgress {
 			t.Errorf("%s: %v", name, err)
 		}
 		if n := s.count("pull"); n < idlePages || n > idlePages+3 {
@@ -53,7 +53,7 @@ func TestEndlessPages(t *testing.T) {
 		_, puller := loner(t, d)
 		var pauses []time.Duration
 		for range want {
-			c.advance(max(d.remaining(laneOf(t, d, false).Until), 0))
+			c.advance(max(d.remaining(backoffOf(t, d, false).Until), 0))
 			pause, err := puller.once(t.Context())
 			if err == nil {
 				t.Fatalf("%s: no error", name)
@@ -123,7 +123,7 @@ func TestBadPages(t *testing.T) {
 		d, s, _ := scripted(t, Options{})
 		s.on("pull", say(200, body))
 		_, err := d.Sync(t.Context(), SyncOptions{})
-		if err == nil || refusals(t, d, reason) != 1 || laneOf(t, d, false).Reason != reason || relayOf(t, d).Cursor != "" {
+		if err == nil || refusals(t, d, reason) != 1 || backoffOf(t, d, false).Reason != reason || relayOf(t, d).Cursor != "" {
 			t.Errorf("%.80s: %v, %+v", body, err, relayOf(t, d))
 		}
 	}

@@ -122,8 +122,8 @@ func (l *link) release(ctx context.Context, r *remote, batch []devicestore.Pendi
 				return false, err
 			}
 		}
-		owed, err := l.d.store.Release(l.relay, last.ID)
-		return owed, local(err)
+		queued, err := l.d.store.Release(l.relay, last.ID)
+		return queued, local(err)
 	}
 	return true, nil
 }

@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// crowdedRetries bounds how often a request is repeated because the relay had
-	// no connection for it, and crowdedPause is the longest Retry-After to wait for.
-	crowdedRetries = 6
-	crowdedPause   = 5 * time.Second
+	// busyRetries bounds how often a request is repeated because the relay had
+	// no connection for it, and maxBusyPause is the longest Retry-After to wait for.
+	busyRetries  = 6
+	maxBusyPause = 5 * time.Second
 	// If more than keptConnections were in use at once, the idle ones are closed
 	// spareTime later. Other clients at this address may need them.
 	keptConnections = 4
@@ -20,7 +20,7 @@ const (
 
 // crowd counts the concurrent requests to a relay, each of which has a connection
 // (R4271). Any goroutine may use it.
-type crowd struct {
+type concurrency struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	running int
@@ -30,7 +30,7 @@ type crowd struct {
 
 // enter counts a request until leave is called, which reports whether it ran
 // beside another.
-func (c *crowd) enter(closeIdle func()) (leave func() (shared bool)) {
+func (c *concurrency) enter(closeIdle func()) (leave func() (shared bool)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.joined
@@ -56,7 +56,7 @@ func (c *crowd) enter(closeIdle func()) (leave func() (shared bool)) {
 // connection, as at a limit on connections, and returns how long to wait.
 func refusedConnection(err error) (pause time.Duration, ok bool) {
 	f, ok := errors.AsType[*Refusal](err)
-	if !ok || !f.closed || f.RetryAfter > crowdedPause {
+	if !ok || !f.closed || f.RetryAfter > maxBusyPause {
 		return 0, false
 	}
 	if f.Status != http.StatusTooManyRequests && f.Status != http.StatusServiceUnavailable {

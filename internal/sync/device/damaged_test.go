@@ -17,25 +17,25 @@ import (
 
 // shelf is a scripted relay's event log. An event's cursor is its index plus
 // one, and "" is an event that was removed.
-type shelf struct {
+type scriptedLog struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	events []string
 }
 
-func shelve(s *script, events ...string) *shelf {
-	h := &shelf{events: events}
+func newScriptedLog(s *script, events ...string) *scriptedLog {
+	h := &scriptedLog{events: events}
 	s.on("pull", h.pull)
 	return h
 }
 
-func (h *shelf) set(events ...string) {
+func (h *scriptedLog) set(events ...string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.events = events
 }
 
-func (h *shelf) pull(w http.ResponseWriter, r *http.Request, body []byte) {
+func (h *scriptedLog) pull(w http.ResponseWriter, r *http.Request, body []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	next, _ := strconv.Atoi(r.URL.Query().Get("after"))
@@ -87,7 +87,7 @@ func TestDamagedEventIsFetchedAgain(t *testing.T) {
 			d, s, c := scripted(t, Options{})
 			by := d.author(t)
 			one, two, three := by.event(), by.event(), by.event()
-			h := shelve(s, one, damage(two), three)
+			h := newScriptedLog(s, one, damage(two), three)
 			wantMissing(t, d, 1)
 			has(t, d, "n3", "1")
 			h.set(one, two, three)
@@ -127,7 +127,7 @@ func TestVanishedEventStaysMissing(t *testing.T) {
 			d, s, _ := scripted(t, Options{})
 			by := d.author(t)
 			one, two := by.event(), by.event()
-			h := shelve(s, one, garble(two, "ciphertext"))
+			h := newScriptedLog(s, one, garble(two, "ciphertext"))
 			wantMissing(t, d, 1)
 			h.set(one)
 			switch how {
@@ -160,7 +160,7 @@ func TestDamagedNameOnCompactedPage(t *testing.T) {
 		d, s, _ := scripted(t, Options{})
 		by := d.author(t)
 		one, two := by.event(), by.event()
-		h := shelve(s, garble(one, member), two)
+		h := newScriptedLog(s, garble(one, member), two)
 		wantMissing(t, d, 1)
 		h.set(one, "", by.event())
 		wantMissing(t, d, 0)
@@ -172,9 +172,9 @@ func TestDamagedNameOnCompactedPage(t *testing.T) {
 func TestIntactCopyFromAnotherRelay(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
 	e, other := d.author(t).event(), newScript(t)
-	shelve(s, garble(e, "ciphertext"))
+	newScriptedLog(s, garble(e, "ciphertext"))
 	wantMissing(t, d, 1)
-	shelve(other, e)
+	newScriptedLog(other, e)
 	join(t, d, other.URL)
 	wantMissing(t, d, 0)
 }
@@ -185,7 +185,7 @@ func TestAcceptedDamageStaysAccepted(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
 	by := d.author(t)
 	events := []string{garble(by.event(), "ciphertext"), garble(by.event(), "eventId"), "null"}
-	h := shelve(s, events...)
+	h := newScriptedLog(s, events...)
 	wantMissing(t, d, 3)
 	accept(t, d, 3)
 	s.count("pull")
@@ -201,7 +201,7 @@ func TestAcceptedDamageStaysAccepted(t *testing.T) {
 // D41: nothing that would make a loss final runs while events are missing.
 func TestMissingEventsBlockPurgeAndRekey(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
-	shelve(s, "null")
+	newScriptedLog(s, "null")
 	if err := d.Rekey(t.Context(), owner(t), RekeyOptions{}); !errors.Is(err, ErrRekeyUnready) || !errors.Is(err, ErrMissing) {
 		t.Errorf("re-key: %v", err)
 	}
@@ -215,7 +215,7 @@ func TestFollowRetriesWithBackoff(t *testing.T) {
 	d, s, c := scripted(t, Options{})
 	by := d.author(t)
 	one, two := by.event(), by.event()
-	h := shelve(s, garble(one, "ciphertext"))
+	h := newScriptedLog(s, garble(one, "ciphertext"))
 	s.on("health", say(200, `{"ok":true,"features":["wait"]}`))
 	s.on("wait", h.pull)
 	_, p := loner(t, d)
@@ -252,7 +252,7 @@ func TestFollowRetriesWithBackoff(t *testing.T) {
 func TestDamageBeyondTheListIsRecovered(t *testing.T) {
 	const listed = devicestore.MaxDamaged
 	d, s, _ := scripted(t, Options{})
-	h := shelve(s, slices.Repeat([]string{"null"}, listed+2)...)
+	h := newScriptedLog(s, slices.Repeat([]string{"null"}, listed+2)...)
 	wantMissing(t, d, listed+1)
 	list, err := d.Damaged()
 	if err != nil || !slices.ContainsFunc(list, func(e devicestore.Damaged) bool { return e.Reason == devicestore.Unlisted }) {
@@ -280,7 +280,7 @@ func TestUpgradeRecoversSkippedEvents(t *testing.T) {
 		t.Fatalf("%+v, %v", st, err)
 	}
 	by := d.author(t)
-	shelve(s, by.event(), "null", by.event())
+	newScriptedLog(s, by.event(), "null", by.event())
 	in.ok(d.newLink(relayOf(t, d), true, nil).pullOnce(t.Context()))
 	has(t, d, "n1", "1")
 	has(t, d, "n2", "1")

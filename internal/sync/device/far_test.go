@@ -292,9 +292,9 @@ func TestWrongGuessOfACursorLosesNothing(t *testing.T) {
 
 // Covers R4273.
 func TestRetractionWaitsForEarlierPushes(t *testing.T) {
-	s := &pushing{flights: []*flight{{}}, depth: maxBatches}
+	s := &pushing{inFlight: []*pushRequest{{}}, depth: maxBatches}
 	retraction := devicestore.Pending{Key: devicestore.Key{Table: devicestore.RetractionTable}}
-	if s.start(t.Context(), &flight{r: &remote{peer: &peer{}}, events: []devicestore.Pending{retraction}}) {
+	if s.start(t.Context(), &pushRequest{r: &remote{peer: &peer{}}, events: []devicestore.Pending{retraction}}) {
 		t.Error("it may overtake the rows")
 	}
 }

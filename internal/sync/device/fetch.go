@@ -240,7 +240,7 @@ func (f *fetcher) keep(err error) error {
 	}
 	if len(f.sources) > 1 && f.m.OwnerID == f.d.OwnerID() {
 		// Another relay may lack the blob, which we could not upload until now.
-		return f.d.store.OweBlob(f.m.BlobID)
+		return f.d.store.QueueBlob(f.m.BlobID)
 	}
 	return nil
 }

@@ -149,7 +149,7 @@ func TestFollowRelaysThatChange(t *testing.T) {
 	put(t, b, "w", "1")
 	poll.Until(t, "every row at the relay that was wiped", func() bool {
 		rel := relayOf(t, b)
-		return rel.Owed == 0 && rel.Unseen == 0 && rel.Reseeds > 0
+		return rel.Unsent == 0 && rel.Unseen == 0 && rel.Reseeds > 0
 	})
 	late := makeDevice(t, key, "late", o)
 	join(t, late, one.url)
@@ -168,17 +168,17 @@ func TestFollowPushesWrites(t *testing.T) {
 	s.on("push", say(401, `{"error":"unauthorized"}`))
 	put(t, d, "x", "1")
 	follow(t, d, -1)
-	poll.Until(t, "a first push", func() bool { return laneOf(t, d, true).Fails >= 1 })
-	fails := laneOf(t, d, true).Fails
+	poll.Until(t, "a first push", func() bool { return backoffOf(t, d, true).Fails >= 1 })
+	fails := backoffOf(t, d, true).Fails
 	put(t, d, "y", "1")
-	poll.Until(t, "a second push", func() bool { return laneOf(t, d, true).Fails > fails })
-	fails = laneOf(t, d, true).Fails
+	poll.Until(t, "a second push", func() bool { return backoffOf(t, d, true).Fails > fails })
+	fails = backoffOf(t, d, true).Fails
 	process, err := Open(d.dir, d.o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	put(t, process, "z", "1")
-	poll.Until(t, "a push for another process", func() bool { return laneOf(t, d, true).Fails > fails })
+	poll.Until(t, "a push for another process", func() bool { return backoffOf(t, d, true).Fails > fails })
 	if err := process.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -321,7 +321,7 @@ func TestBusyRelayIsDrained(t *testing.T) {
 	}
 	puller.endedAt = puller.endedAt.Add(-endEvery)
 	step()
-	if n := s.count("pull"); n == 0 || relayOf(t, d).Owed != 1 {
+	if n := s.count("pull"); n == 0 || relayOf(t, d).Unsent != 1 {
 		t.Errorf("%d pulls, %+v", n, relayOf(t, d))
 	}
 }
@@ -339,7 +339,7 @@ func TestWaitWithoutProgress(t *testing.T) {
 			break
 		}
 	}
-	if f, ok := errors.AsType[*fault](err); !ok || f.reason != reasonNoProgress || laneOf(t, d, false).Reason != reasonNoProgress {
+	if f, ok := errors.AsType[*fault](err); !ok || f.reason != reasonNoProgress || backoffOf(t, d, false).Reason != reasonNoProgress {
 		t.Errorf("%v", err)
 	}
 }

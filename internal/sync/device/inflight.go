@@ -12,7 +12,7 @@ import (
 // flight is a push in transit, on a goroutine of its own (R4273). The order in
 // which a relay stores pushes does not matter: merging and compaction go by event
 // id. Only a retraction must follow the events before it (D23).
-type flight struct {
+type pushRequest struct {
 	// Immutable after construction.
 	rel       devicestore.Relay // as it was before the push
 	r         *remote
@@ -34,49 +34,49 @@ func totalBytes(envelopes [][]byte) (size int) {
 
 // hasRoom reports whether a push of size bytes may start now (D43).
 func (s *pushing) hasRoom(r *remote, size int) bool {
-	if len(s.flights) == 0 {
+	if len(s.inFlight) == 0 {
 		return true
 	}
-	for _, f := range s.flights {
+	for _, f := range s.inFlight {
 		size += totalBytes(f.envelopes)
 	}
 	serial := s.Deletions || s.failed || s.skipped > 0 || r.cautious.Load() > 0
-	return !serial && len(s.flights) < s.depth && size <= r.pushLimit(maxPushBytes)
+	return !serial && len(s.inFlight) < s.depth && size <= r.pushLimit(maxPushBytes)
 }
 
 // isRetraction reports whether an event is a retraction (D24).
 func isRetraction(p devicestore.Pending) bool { return p.Table == devicestore.RetractionTable }
 
 // start sends a batch, unless it must wait for those in transit.
-func (s *pushing) start(ctx context.Context, f *flight) (started bool) {
-	mustWait := len(s.flights) > 0 && slices.ContainsFunc(f.events, isRetraction)
+func (s *pushing) start(ctx context.Context, f *pushRequest) (started bool) {
+	mustWait := len(s.inFlight) > 0 && slices.ContainsFunc(f.events, isRetraction)
 	if mustWait || !s.hasRoom(f.r, totalBytes(f.envelopes)) {
 		return false
 	}
-	s.flights = append(s.flights, f)
-	f.beside = len(s.flights)
+	s.inFlight = append(s.inFlight, f)
+	f.beside = len(s.inFlight)
 	s.last = f
 	go func() {
 		began := time.Now()
 		f.err = f.r.push(ctx, f.envelopes)
 		f.took = time.Since(began)
-		s.landed <- f
+		s.ended <- f
 	}()
 	return true
 }
 
 // land waits for a push to end, and prepares s for the next batch. After a failure
 // it waits for all, and the pass goes on with one at a time.
-func (l *link) land(s *pushing) error {
+func (l *link) awaitPush(s *pushing) error {
 	f := s.nextEnded()
 	if f.err != nil {
 		s.failed = true
-		failed, err := l.landRest(s)
+		failed, err := l.awaitAllPushes(s)
 		if err != nil {
 			return err
 		}
 		// To skip a later batch would skip the earlier ones too.
-		f = slices.MinFunc(append(failed, f), func(a, b *flight) int { return cmp.Compare(a.events[0].ID, b.events[0].ID) })
+		f = slices.MinFunc(append(failed, f), func(a, b *pushRequest) int { return cmp.Compare(a.events[0].ID, b.events[0].ID) })
 		return l.narrow(f.err, s, f.events, f.envelopes)
 	}
 	s.passed(f.events[len(f.events)-1].ID)
@@ -85,10 +85,10 @@ func (l *link) land(s *pushing) error {
 	return l.acknowledge(f)
 }
 
-// landRest waits for all pushes in transit, and returns those that failed. Their
+// awaitAllPushes waits for all pushes in transit, and returns those that failed. Their
 // events stay owed. The error is the store's.
-func (l *link) landRest(s *pushing) (failed []*flight, err error) {
-	for len(s.flights) > 0 {
+func (l *link) awaitAllPushes(s *pushing) (failed []*pushRequest, err error) {
+	for len(s.inFlight) > 0 {
 		if f := s.nextEnded(); f.err != nil {
 			failed = append(failed, f)
 		} else if err == nil {
@@ -99,14 +99,14 @@ func (l *link) landRest(s *pushing) (failed []*flight, err error) {
 }
 
 // nextEnded waits for any push in transit to end, and removes it.
-func (s *pushing) nextEnded() *flight {
-	f := <-s.landed
-	s.flights = slices.DeleteFunc(s.flights, func(other *flight) bool { return other == f })
+func (s *pushing) nextEnded() *pushRequest {
+	f := <-s.ended
+	s.inFlight = slices.DeleteFunc(s.inFlight, func(other *pushRequest) bool { return other == f })
 	return f
 }
 
 // acknowledge records that the relay has stored a push.
-func (l *link) acknowledge(f *flight) error {
+func (l *link) acknowledge(f *pushRequest) error {
 	ids := make([]string, len(f.events))
 	for i := range f.events {
 		ids[i] = f.events[i].ID
@@ -120,8 +120,8 @@ func (l *link) acknowledge(f *flight) error {
 	}
 	l.report.Pushed += int64(len(ids))
 	l.unpulled.Add(int64(len(ids)))
-	l.tell("push", l.report.Pushed, l.report.Pushed+rel.Owed)
-	if rel.Owed > 0 {
+	l.tell("push", l.report.Pushed, l.report.Pushed+rel.Unsent)
+	if rel.Unsent > 0 {
 		l.pushedPart()
 	}
 	return nil

@@ -90,7 +90,7 @@ func (l *link) blobs(ctx context.Context, atOnce bool) error {
 	if err != nil || rel.Blobs == 0 {
 		return err
 	}
-	paused := l.d.remaining(l.d.blobLane(rel.ID).Until) > 0
+	paused := l.d.remaining(l.d.blobBackoff(rel.ID).Until) > 0
 	if paused && !atOnce {
 		return nil
 	}

@@ -41,7 +41,7 @@ func migrationKeepsEverything(t *testing.T, version string) {
 	s, err := d.Status()
 	in.ok(err)
 	if s.Device != "laptop" || s.Rows != 5 || s.Tombstones != 1 || s.Pending != 3 || s.Deferred != 2 ||
-		len(s.Relays) != 2 || s.Relays[0].Owed != 1 || s.Relays[1].Owed != 3 || s.Relays[1].Blobs != 1 {
+		len(s.Relays) != 2 || s.Relays[0].Unsent != 1 || s.Relays[1].Unsent != 3 || s.Relays[1].Blobs != 1 {
 		t.Fatalf("status: %+v", s)
 	}
 	if cursor := relayOf(t, d).Cursor; cursor != "8" {

@@ -72,7 +72,7 @@ func (l *link) push(ctx context.Context) error {
 		return err
 	}
 	rel, err := l.d.store.Relay(l.relay)
-	return errors.Join(rest.refused.err(rel.Owed, "events"), local(err))
+	return errors.Join(rest.refused.err(rel.Unsent, "events"), local(err))
 }
 
 // pushPass sends or skips each event that s selects.
@@ -81,13 +81,13 @@ func (l *link) pushPass(ctx context.Context, s *pushing) error {
 		moved, err := l.pushNext(ctx, s)
 		switch {
 		case err != nil, moved:
-		case len(s.flights) == 0:
+		case len(s.inFlight) == 0:
 			return nil
 		default:
-			err = l.land(s)
+			err = l.awaitPush(s)
 		}
 		if err != nil {
-			_, storeErr := l.landRest(s)
+			_, storeErr := l.awaitAllPushes(s)
 			return cmp.Or(storeErr, err)
 		}
 	}
@@ -110,7 +110,7 @@ func (l *link) pushNext(ctx context.Context, s *pushing) (moved bool, err error)
 		return false, err
 	}
 	from := s.Selection
-	if len(s.flights) > 0 {
+	if len(s.inFlight) > 0 {
 		last := s.last
 		if !s.hasRoom(r, totalBytes(last.envelopes)) { // the next is probably as large
 			return false, nil
@@ -118,23 +118,23 @@ func (l *link) pushNext(ctx context.Context, s *pushing) (moved bool, err error)
 		from.After = last.events[len(last.events)-1].ID
 	}
 	count, bytes := s.window(r)
-	owed, err := l.d.store.Owed(l.relay, from, count, bytes)
-	if err != nil || len(owed) == 0 {
+	queued, err := l.d.store.Unsent(l.relay, from, count, bytes)
+	if err != nil || len(queued) == 0 {
 		return false, local(err)
 	}
-	if ok, err := l.release(ctx, r, owed); err != nil || !ok {
+	if ok, err := l.release(ctx, r, queued); err != nil || !ok {
 		return true, err
 	}
-	events, envelopes, err := l.batch(r, owed, s)
+	events, envelopes, err := l.batch(r, queued, s)
 	switch {
 	case err != nil:
 		return false, local(err)
 	case len(events) > 0:
-		return s.start(ctx, &flight{rel: rel, r: r, events: events, envelopes: envelopes}), nil
-	case len(s.flights) > 0:
+		return s.start(ctx, &pushRequest{rel: rel, r: r, events: events, envelopes: envelopes}), nil
+	case len(s.inFlight) > 0:
 		return false, nil
 	}
-	s.passed(owed[len(owed)-1].ID) // all were skipped
+	s.passed(queued[len(queued)-1].ID) // all were skipped
 	return true, nil
 }
 

@@ -46,7 +46,7 @@ func TestBatches(t *testing.T) {
 	if fmt.Sprint(sizes) != "[20 40 40]" || len(ids) != 100 {
 		t.Errorf("batches %v of %d events", sizes, len(ids))
 	}
-	if rel := relayOf(t, d); rel.Owed != 0 || rel.Unseen != 100 || !rel.Acked {
+	if rel := relayOf(t, d); rel.Unsent != 0 || rel.Unseen != 100 || !rel.Acked {
 		t.Errorf("%+v", rel)
 	}
 }
@@ -94,8 +94,8 @@ func TestSmallerBatches(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
 	s.on("push", say(413, `{"error":"body_too_large"}`))
 	putMany(t, d, 8)
-	if _, err := d.Sync(t.Context(), SyncOptions{}); err == nil || s.count("push") != 4 || laneOf(t, d, true).Reason != "413 body_too_large" {
-		t.Errorf("%v, %+v", err, laneOf(t, d, true))
+	if _, err := d.Sync(t.Context(), SyncOptions{}); err == nil || s.count("push") != 4 || backoffOf(t, d, true).Reason != "413 body_too_large" {
+		t.Errorf("%v, %+v", err, backoffOf(t, d, true))
 	}
 }
 
@@ -127,11 +127,11 @@ func TestStuckEvents(t *testing.T) {
 		}
 		pusher, _ := loner(t, d)
 		_, err := pusher.once(t.Context(), false)
-		if r, ok := refused(err, answer.status); !ok || r.Code != answer.code || len(got) != 48 || relayOf(t, d).Owed != 2 {
+		if r, ok := refused(err, answer.status); !ok || r.Code != answer.code || len(got) != 48 || relayOf(t, d).Unsent != 2 {
 			t.Errorf("%s: %v, %d got through, %+v", answer.code, err, len(got), relayOf(t, d))
 		}
-		if lane := laneOf(t, d, true); !strings.Contains(lane.Reason, answer.code) {
-			t.Errorf("%+v", lane)
+		if backoff := backoffOf(t, d, true); !strings.Contains(backoff.Reason, answer.code) {
+			t.Errorf("%+v", backoff)
 		}
 		s.on("push", say(answer.status, `{"error":"`+answer.code+`"}`))
 		s.count("push")
@@ -169,11 +169,11 @@ func TestRowThatCannotBeSealed(t *testing.T) {
 	putMany(t, d, 20)
 	pusher, _ := loner(t, d)
 	_, err := pusher.once(t.Context(), false)
-	if !errors.Is(err, synccrypt.ErrTooLarge) || got != 20 || relayOf(t, d).Owed != 1 {
+	if !errors.Is(err, synccrypt.ErrTooLarge) || got != 20 || relayOf(t, d).Unsent != 1 {
 		t.Errorf("%v, %d got through, %+v", err, got, relayOf(t, d))
 	}
-	if lane := laneOf(t, d, true); lane != (devicestore.Lane{}) {
-		t.Errorf("the relay is blamed: %+v", lane)
+	if backoff := backoffOf(t, d, true); backoff != (devicestore.Backoff{}) {
+		t.Errorf("the relay is blamed: %+v", backoff)
 	}
 }
 
@@ -187,7 +187,7 @@ func TestMiscounted(t *testing.T) {
 		s.on("push", say(200, answer))
 		putMany(t, d, 2)
 		_, err := d.Sync(t.Context(), SyncOptions{})
-		if rel := relayOf(t, d); err == nil || rel.Owed != 2 || rel.Unseen != 0 || rel.Acked || rel.Push.Reason != reasonBadPage {
+		if rel := relayOf(t, d); err == nil || rel.Unsent != 2 || rel.Unseen != 0 || rel.Acked || rel.Push.Reason != reasonBadPage {
 			t.Errorf("%s: %v, %+v", answer, err, rel)
 		}
 	}
@@ -279,7 +279,7 @@ func deliverAll(t *testing.T, d *Device) {
 	if _, err := d.AcceptDamaged(); err != nil {
 		t.Fatal(err)
 	}
-	if rel := relayOf(t, d); rel.Owed+rel.Unseen != 0 {
+	if rel := relayOf(t, d); rel.Unsent+rel.Unseen != 0 {
 		t.Fatalf("%+v", rel)
 	}
 }

@@ -20,7 +20,7 @@ type pusher struct {
 	link       *link
 	delivering chan error // result of the running upload; nil if there is none
 	blobs      time.Time  // earliest next upload
-	failed     devicestore.Lane
+	failed     devicestore.Backoff
 }
 
 func (p *pusher) run(ctx context.Context) {
@@ -47,7 +47,7 @@ func (p *pusher) once(ctx context.Context, urgent bool) (time.Duration, error) {
 	if err != nil {
 		return d.o.Pace, err
 	}
-	if rel.Owed == 0 && rel.Blobs == 0 {
+	if rel.Unsent == 0 && rel.Blobs == 0 {
 		if some, err := l.needsCleanUp(); err != nil || !some {
 			return untilPoked, err
 		}
@@ -117,10 +117,10 @@ func (p *pusher) delivered(err error) error {
 	d := p.f.d
 	p.delivering = nil
 	if err == nil {
-		p.failed, p.blobs = devicestore.Lane{}, time.Time{}
+		p.failed, p.blobs = devicestore.Backoff{}, time.Time{}
 		return nil
 	}
-	p.failed = d.laneAfter(err, p.failed)
+	p.failed = d.backoffAfter(err, p.failed)
 	p.blobs = p.failed.Until
 	return err
 }
@@ -137,7 +137,7 @@ func (p *pusher) pause(err, blobErr error) time.Duration {
 	case p.delivering != nil:
 		return untilPoked
 	case blobErr != nil || rel.Blobs > 0:
-		return max(d.o.Pace, d.remaining(p.blobs), d.remaining(d.blobLane(rel.ID).Until))
+		return max(d.o.Pace, d.remaining(p.blobs), d.remaining(d.blobBackoff(rel.ID).Until))
 	}
 	return untilPoked // new work has left a poke
 }

@@ -39,7 +39,7 @@ func TestRowsPassChunks(t *testing.T) {
 		t.Errorf("%d blobs are owed, %d chunks were sent, want one blob of two chunks under way", n, h.puts.Load())
 	}
 	close(release)
-	delivered := func() bool { rel := soleRelay(t, a); return rel.Blobs == 0 && rel.Owed == 0 }
+	delivered := func() bool { rel := soleRelay(t, a); return rel.Blobs == 0 && rel.Unsent == 0 }
 	poll.Until(t, "the chunks at the relay", delivered)
 	other := attach(t, a, bytesOf(6, chunk))
 	poll.Until(t, "a later blob and then its manifest at the relay", delivered)
@@ -107,7 +107,7 @@ func TestLateDeliveryPokes(t *testing.T) {
 	})
 	pusher, _ := loner(t, d)
 	pause, err := pusher.once(t.Context(), false)
-	if rel := relayOf(t, d); err != nil || pause != untilPoked || rel.Blobs != 1 || rel.Owed != 0 || len(pusher.push) != 0 {
+	if rel := relayOf(t, d); err != nil || pause != untilPoked || rel.Blobs != 1 || rel.Unsent != 0 || len(pusher.push) != 0 {
 		t.Errorf("under way: rests %v, %v, %+v", pause, err, rel)
 	}
 	close(release)

@@ -19,11 +19,11 @@ type pushing struct {
 	count, bytes          int // of the next batch
 	limit                 int // of events in any batch
 
-	flights []*flight    // the pushes in transit
-	last    *flight      // the last that was started
-	landed  chan *flight // gets each when it ends
-	depth   int          // how many of them the line has room for
-	failed  bool         // one of them failed
+	inFlight []*pushRequest    // the pushes in transit
+	last     *pushRequest      // the last that was started
+	ended    chan *pushRequest // gets each when it ends
+	depth    int               // how many of them the line has room for
+	failed   bool              // one of them failed
 
 	skipped int    // events that were refused
 	refused unsent // why the first of them were
@@ -32,7 +32,7 @@ type pushing struct {
 
 // newPushing applies the relay's learned limits.
 func (l *link) newPushing(from devicestore.Selection) *pushing {
-	s := &pushing{Selection: from, count: l.d.o.PushEvents, bytes: maxPushBytes, landed: make(chan *flight, maxBatches)}
+	s := &pushing{Selection: from, count: l.d.o.PushEvents, bytes: maxPushBytes, ended: make(chan *pushRequest, maxBatches)}
 	if l.d.o.Now().Before(l.learned.until) {
 		s.count, s.bytes = min(s.count, l.learned.count), min(s.bytes, l.learned.bytes)
 	}
@@ -77,19 +77,19 @@ func (s *pushing) skip(events []devicestore.Pending, cause error) {
 
 // batch returns the events of the next request and their envelopes. It seals
 // events that have no envelope, or one from before a concurrent re-key.
-func (l *link) batch(r *remote, owed []devicestore.Pending, s *pushing) (events []devicestore.Pending, envelopes [][]byte, err error) {
+func (l *link) batch(r *remote, queued []devicestore.Pending, s *pushing) (events []devicestore.Pending, envelopes [][]byte, err error) {
 	mine := []byte(`"ownerId":"` + r.id.OwnerID + `"`)
 	size := 0
-	for i, p := range owed {
+	for i, p := range queued {
 		e := p.Envelope
 		if e == nil || !bytes.Contains(e, mine) {
 			e, err = l.d.seal(r.id, p.Row())
 			if errors.Is(err, synccrypt.ErrTooLarge) {
 				// Another program wrote a row that is too large for us to seal.
-				if len(events) > 0 || len(s.flights) > 0 {
+				if len(events) > 0 || len(s.inFlight) > 0 {
 					break // it is skipped once it comes first
 				}
-				s.skip(owed[i:i+1], local(err))
+				s.skip(queued[i:i+1], local(err))
 				continue
 			}
 			if err != nil {

@@ -127,7 +127,7 @@ func (f *follower) collect(ctx context.Context, rel devicestore.Relay, p *relayS
 		wake := p.free
 		if err != nil && ctx.Err() == nil {
 			failure.say(f.d.o.Log, time.Now(), err)
-			pause, wake = f.d.remaining(f.d.laneAfter(err, devicestore.Lane{}).Until), nil
+			pause, wake = f.d.remaining(f.d.backoffAfter(err, devicestore.Backoff{}).Until), nil
 		}
 		if !rest(ctx, wake, pause) {
 			return

@@ -107,7 +107,7 @@ func TestFullQuotaCanBeFreed(t *testing.T) {
 				t.Fatal("the quota is not full")
 			}
 			s.write(s.a, nil, 0)
-			done := func() bool { rel := soleRelay(t, s.a); return rel.Owed+rel.Blobs == 0 }
+			done := func() bool { rel := soleRelay(t, s.a); return rel.Unsent+rel.Blobs == 0 }
 			if mode == "sync" {
 				syncAll(t, s.a)
 			} else {

@@ -36,8 +36,8 @@ func (l *link) retryDamaged(ctx context.Context, rel devicestore.Relay, r *remot
 		if pass.idle >= idlePages || (!all && l.d.remaining(retry.At) > 0) {
 			continue
 		}
-		owed, err := pass.try(ctx, retry)
-		again += owed
+		queued, err := pass.try(ctx, retry)
+		again += queued
 		tried = true
 		if err != nil {
 			return again, err
@@ -64,7 +64,7 @@ func (l *link) untilRetry(rel devicestore.Relay) (time.Duration, error) {
 
 // try makes one retry. The back-off is stored first, so that a page which
 // always fails does not hold up the others.
-func (f *refetch) try(ctx context.Context, retry devicestore.Retry) (owed int, err error) {
+func (f *refetch) try(ctx context.Context, retry devicestore.Retry) (queued int, err error) {
 	retry.At = f.d.o.Now().Add(client.Jitter(retry.Tries, min(f.d.o.Pace, maxRetryPause), maxRetryPause))
 	retry.Tries++
 	n, err := f.d.store.BeginRetry(retry)

@@ -99,7 +99,7 @@ func TestDeletionsGoFirstAndPointlessEditsStay(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := [][]string{{deletion.HLC}, {kept.HLC}}
-	if fmt.Sprint(batches) != fmt.Sprint(want) || relayOf(t, d).Owed != 0 {
+	if fmt.Sprint(batches) != fmt.Sprint(want) || relayOf(t, d).Unsent != 0 {
 		t.Errorf("pushed %v, want %v; %+v", batches, want, relayOf(t, d))
 	}
 }

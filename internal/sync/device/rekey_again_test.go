@@ -53,7 +53,7 @@ func TestRekeyBeforeTheLastIsOver(t *testing.T) {
 				return push
 			}, nil)
 			err := d.Rekey(t.Context(), later, RekeyOptions{})
-			if !errors.Is(err, ErrRekeyUnclosed) || !strings.Contains(err.Error(), h.door.URL) {
+			if !errors.Is(err, ErrRekeyUnclosed) || !strings.Contains(err.Error(), h.proxy.URL) {
 				t.Errorf("%v", err)
 			}
 			wantClosed(t, h, was, false)
@@ -92,7 +92,7 @@ func TestRekeyPastLostRelay(t *testing.T) {
 			}
 			continue
 		}
-		if err := d.RemoveRelay(lost.door.URL); err != nil {
+		if err := d.RemoveRelay(lost.proxy.URL); err != nil {
 			t.Fatal(err)
 		}
 		rekey(t, d, later)
@@ -128,7 +128,7 @@ func TestRekeyUnderAPull(t *testing.T) {
 	if err != nil || len(relays) != 1 {
 		t.Fatal(relays, err)
 	}
-	if r := relays[0]; r.Closed || r.Pull != (devicestore.Lane{}) {
+	if r := relays[0]; r.Closed || r.Pull != (devicestore.Backoff{}) {
 		t.Errorf("closed %v, receiving %+v", r.Closed, r.Pull)
 	}
 	syncAll(t, d)

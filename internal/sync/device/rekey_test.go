@@ -180,7 +180,7 @@ func TestRekeyRefuses(t *testing.T) {
 	h.set(func(http.ResponseWriter, *http.Request) bool { panic(http.ErrAbortHandler) }, nil)
 	err := d.Rekey(t.Context(), newKey(t), RekeyOptions{})
 	h.set(nil, nil)
-	if !errors.Is(err, ErrRekeyUnready) || !strings.Contains(err.Error(), h.door.URL) {
+	if !errors.Is(err, ErrRekeyUnready) || !strings.Contains(err.Error(), h.proxy.URL) {
 		t.Errorf("%v does not name the relay", err)
 	}
 	f(key, ErrSameOwner) // and nothing has changed
@@ -222,7 +222,7 @@ func TestRekeyWithOneRelayDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := d.Rekey(t.Context(), now, RekeyOptions{CloseOptions: CloseOptions{Force: true}})
-	if !errors.Is(err, ErrRekeyPending) || !strings.Contains(err.Error(), down.door.URL) {
+	if !errors.Is(err, ErrRekeyPending) || !strings.Contains(err.Error(), down.proxy.URL) {
 		t.Fatalf("forced: %v", err)
 	}
 	for range 2 { // what is left is done by syncs
@@ -281,7 +281,7 @@ func TestFinishRekeyWaits(t *testing.T) {
 		}
 		wantClosed(t, h, was, closed)
 	}
-	if soleRelay(t, d).Owed != 1 {
+	if soleRelay(t, d).Unsent != 1 {
 		t.Fatal("the row is not owed")
 	}
 	finish(false)
@@ -289,7 +289,7 @@ func TestFinishRekeyWaits(t *testing.T) {
 	if err := l.push(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.store.OweBlob("x"); err != nil {
+	if err := d.store.QueueBlob("x"); err != nil {
 		t.Fatal(err)
 	}
 	finish(false)

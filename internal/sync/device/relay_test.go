@@ -39,7 +39,7 @@ func TestBothEditOneRow(t *testing.T) {
 	for _, d := range []*Device{a, b} {
 		has(t, d, "x", "of b")
 		has(t, d, "only a", "1")
-		if rel := relayOf(t, d); rel.Owed != 0 || rel.Unseen != 0 || rel.SyncedAt.IsZero() || rel.Account == "" || rel.UsedBytes == 0 {
+		if rel := relayOf(t, d); rel.Unsent != 0 || rel.Unseen != 0 || rel.SyncedAt.IsZero() || rel.Account == "" || rel.UsedBytes == 0 {
 			t.Errorf("D31: %s: %+v", d.DeviceID(), rel)
 		}
 		if st, err := d.Status(); err != nil || st.Relays[0].State != StateSynced || st.Rows != 2 || st.Pending != 0 {
@@ -232,7 +232,7 @@ func TestTwoRelaysOneDown(t *testing.T) {
 	}
 	same(t, a, b)
 	st, err := a.Status()
-	if err != nil || st.Pending != 5 || st.Relays[0].State != StateSynced || st.Relays[1].Owed != 5 ||
+	if err != nil || st.Pending != 5 || st.Relays[0].State != StateSynced || st.Relays[1].Unsent != 5 ||
 		st.Relays[1].Push.Fails != 5 || !strings.HasPrefix(st.Relays[1].Push.Reason, "network: ") {
 		t.Errorf("%+v, %v", st, err)
 	}
@@ -308,7 +308,7 @@ func TestOwnerClosed(t *testing.T) {
 	if !errors.Is(err, ErrOwnerClosed) || !strings.Contains(fmt.Sprint(a.Status()), StateClosed) {
 		t.Errorf("%v, %v", err, relayOf(t, a))
 	}
-	if rel := relayOf(t, a); !rel.Closed || rel.Owed != 1 {
+	if rel := relayOf(t, a); !rel.Closed || rel.Unsent != 1 {
 		t.Errorf("%+v", rel)
 	}
 }

@@ -45,7 +45,7 @@ type peer struct {
 	pullEvents, pushBytes batchSize
 	uplink                uplink
 	uploads, downloads    window
-	crowd                 crowd
+	concurrency           concurrency
 }
 
 // remote is an HTTP client for one relay and one owner. Immutable. Its errors

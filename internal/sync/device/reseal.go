@@ -35,9 +35,9 @@ func (d *Device) finishRekey(ctx context.Context, relay devicestore.Relay) error
 		return local(err)
 	}
 	// Closing the old owner may free the room that the blobs need.
-	blobs := now.Blobs > 0 && d.blobLane(now.ID).Reason == ""
+	blobs := now.Blobs > 0 && d.blobBackoff(now.ID).Reason == ""
 	held, err := d.oldBlobs(old)
-	if err != nil || now.Owed > 0 || blobs || len(held) > 0 {
+	if err != nil || now.Unsent > 0 || blobs || len(held) > 0 {
 		return local(err)
 	}
 	if err := d.closeOld(ctx, now.ID, now.URL, old); err != nil {

@@ -171,8 +171,8 @@ func loner(t *testing.T, d *Device) (*pusher, *puller) {
 	return &pusher{f: f, relaySignals: p, link: d.newLink(rel, false, nil)}, &puller{f: f, relaySignals: p, link: d.newLink(rel, false, nil)}
 }
 
-// laneOf returns one lane of the first relay.
-func laneOf(t *testing.T, d *Device, push bool) devicestore.Lane {
+// backoffOf returns one lane of the first relay.
+func backoffOf(t *testing.T, d *Device, push bool) devicestore.Backoff {
 	t.Helper()
 	if rel := relayOf(t, d); push {
 		return rel.Push

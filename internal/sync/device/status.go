@@ -23,14 +23,14 @@ type RelayStatus struct {
 	URL, State string
 	// Owed counts events to push, Unseen acknowledged events that no pull has
 	// returned yet, and Blobs the blobs to upload.
-	Owed, Unseen, Blobs int64
+	Unsent, Unseen, Blobs int64
 	// Missing counts the events that it damaged or withholds, and the missing
 	// events of no relay.
 	Missing int64
 	// Push and Pull are the back-offs. An expired one has a time in the past.
-	Push, Pull devicestore.Lane
+	Push, Pull devicestore.Backoff
 	// BlobPause is the back-off for uploads to a relay that has no room for them.
-	BlobPause devicestore.Lane
+	BlobPause devicestore.Backoff
 	// SyncedAt is the time of the last complete sync, zero if none. Reseeds counts
 	// the relay's re-seeds.
 	SyncedAt time.Time
@@ -101,8 +101,8 @@ func (d *Device) Status() (Status, error) {
 	}
 	for _, rel := range relays {
 		r := RelayStatus{
-			URL: rel.Name(), State: d.state(rel, &s), Owed: rel.Owed, Unseen: rel.Unseen, Blobs: rel.Blobs,
-			Push: rel.Push, Pull: rel.Pull, BlobPause: d.blobLane(rel.ID), SyncedAt: rel.SyncedAt, Reseeds: rel.Reseeds,
+			URL: rel.Name(), State: d.state(rel, &s), Unsent: rel.Unsent, Unseen: rel.Unseen, Blobs: rel.Blobs,
+			Push: rel.Push, Pull: rel.Pull, BlobPause: d.blobBackoff(rel.ID), SyncedAt: rel.SyncedAt, Reseeds: rel.Reseeds,
 			UsedBytes: rel.UsedBytes, QuotaBytes: rel.QuotaBytes, Missing: rel.Missing,
 		}
 		if r.OldPhrases, err = d.store.OldPhrases(rel.ID); err != nil {
@@ -131,7 +131,7 @@ func (d *Device) state(rel devicestore.Relay, s *Status) string {
 		return StateIncomplete
 	case !s.AheadUntil.IsZero():
 		return StateClockAhead
-	case rel.Owed > 0, rel.Unseen > 0, rel.Blobs > 0, rel.SyncedAt.IsZero():
+	case rel.Unsent > 0, rel.Unseen > 0, rel.Blobs > 0, rel.SyncedAt.IsZero():
 		return StatePending
 	case s.Deferred > 0:
 		return StateDeferred

@@ -208,8 +208,8 @@ func (l *link) round(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	rel, err := l.d.store.Relay(l.relay)
-	files := rel.Blobs > 0 && l.d.blobLane(l.relay).Reason == ""
-	return rel.Owed > 0 || files, local(err)
+	files := rel.Blobs > 0 && l.d.blobBackoff(l.relay).Reason == ""
+	return rel.Unsent > 0 || files, local(err)
 }
 
 // pullOnce drains and stores the resulting back-off.
@@ -225,7 +225,7 @@ func (l *link) synced() error {
 		return local(err)
 	}
 	now := l.d.o.Now()
-	if rel.Owed > 0 || rel.Missing > 0 || !stale(rel, now) {
+	if rel.Unsent > 0 || rel.Missing > 0 || !stale(rel, now) {
 		return nil
 	}
 	return local(l.d.store.SetSynced(l.relay, now))

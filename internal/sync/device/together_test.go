@@ -34,7 +34,7 @@ func TestRekeyedByAnother(t *testing.T) {
 	}
 	put(t, a, "y", "2")
 	synced(t, a)
-	if rel := relayOf(t, a); rel.Owed+rel.Unseen != 0 || a.OwnerID() == b.OwnerID() {
+	if rel := relayOf(t, a); rel.Unsent+rel.Unseen != 0 || a.OwnerID() == b.OwnerID() {
 		t.Errorf("%+v of %s", rel, a.OwnerID())
 	}
 	c := makeDevice(t, next, "c", Options{Transport: s.sites.http, Now: a.o.Now})
@@ -82,7 +82,7 @@ func TestCutSync(t *testing.T) {
 		})
 		r, err := d.Sync(ctx, SyncOptions{})
 		if rel := relayOf(t, d); !errors.Is(err, context.Canceled) || r.Relays[0].Err == nil ||
-			rel.Push != (devicestore.Lane{}) || rel.Pull != (devicestore.Lane{}) {
+			rel.Push != (devicestore.Backoff{}) || rel.Pull != (devicestore.Backoff{}) {
 			t.Errorf("%s: %v, %+v", route, err, rel)
 		}
 		cancel()
@@ -107,8 +107,8 @@ func TestDeferredFull(t *testing.T) {
 	})
 	put(t, d, "x", "1")
 	_, err := d.Sync(t.Context(), SyncOptions{})
-	if lane := laneOf(t, d, false); !errors.Is(err, devicestore.ErrDeferredFull) || lane.Reason != "deferred_full" ||
-		!lane.Until.Equal(c.now().Add(5*time.Minute)) || relayOf(t, d).Cursor != "1" || laneOf(t, d, true).Fails != 0 {
+	if backoff := backoffOf(t, d, false); !errors.Is(err, devicestore.ErrDeferredFull) || backoff.Reason != "deferred_full" ||
+		!backoff.Until.Equal(c.now().Add(5*time.Minute)) || relayOf(t, d).Cursor != "1" || backoffOf(t, d, true).Fails != 0 {
 		t.Errorf("%v, %+v", err, relayOf(t, d))
 	}
 	c.advance(2 * time.Hour)
@@ -285,7 +285,7 @@ func TestBlobsRefusedRowsPushed(t *testing.T) {
 		}
 		return pause
 	}
-	if pause := once(false); pause != d.o.TerminalPause || s.count("push") != 1 || relayOf(t, d).Owed != 0 {
+	if pause := once(false); pause != d.o.TerminalPause || s.count("push") != 1 || relayOf(t, d).Unsent != 0 {
 		t.Errorf("rests %v, %+v", pause, relayOf(t, d))
 	}
 	c.advance(d.o.TerminalPause - time.Second)

@@ -72,7 +72,7 @@ func (r *remote) call(ctx context.Context, timeout time.Duration, method, path s
 // error it returns the part of the response body that arrived.
 func (r *remote) send(ctx context.Context, q request, attempts int) (body []byte, err error) {
 	for range attempts {
-		body, err = r.attemptInCrowd(ctx, q)
+		body, err = r.attemptWhileBusy(ctx, q)
 		cut, ok := errors.AsType[*interruptedError](err)
 		if !ok {
 			break
@@ -86,20 +86,20 @@ func (r *remote) send(ctx context.Context, q request, attempts int) (body []byte
 	return body, err
 }
 
-// attemptInCrowd makes a request, and repeats it with fewer beside it while the
+// attemptWhileBusy makes a request, and repeats it with fewer beside it while the
 // relay may have refused it for their number (R4271).
-func (r *remote) attemptInCrowd(ctx context.Context, q request) ([]byte, error) {
+func (r *remote) attemptWhileBusy(ctx context.Context, q request) ([]byte, error) {
 	for retries := 0; ; retries++ {
 		var body []byte
 		var shared bool
 		err := q.window.run(ctx, q.size, func() (err error) {
-			leave := r.crowd.enter(r.http.CloseIdleConnections)
+			leave := r.concurrency.enter(r.http.CloseIdleConnections)
 			body, err = r.attempt(ctx, q)
 			shared = leave()
 			return err
 		})
-		pause, crowded := refusedConnection(err)
-		if !crowded || !shared || retries == crowdedRetries {
+		pause, busy := refusedConnection(err)
+		if !busy || !shared || retries == busyRetries {
 			return body, err
 		}
 		r.uploads.narrow()

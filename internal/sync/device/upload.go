@@ -18,8 +18,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
-// owedBlobs is how many queued blobs are read at a time.
-const owedBlobs = 500
+// blobsPerRead is how many queued blobs are read at a time.
+const blobsPerRead = 500
 
 // pausedPrefix plus a relay's id names the file through which processes share
 // its upload back-off.
@@ -58,11 +58,11 @@ func (v *delivery) all(ctx context.Context) (refusal, err error) {
 func (v *delivery) addAll(ctx context.Context, p *pool) error {
 	room := &room{r: v.r}
 	for after := ""; ; {
-		owed, err := v.d.store.BlobsOwed(v.relay.ID, after, owedBlobs)
+		queued, err := v.d.store.QueuedBlobs(v.relay.ID, after, blobsPerRead)
 		if err != nil {
 			return local(err)
 		}
-		for _, after = range owed {
+		for _, after = range queued {
 			m, err := v.manifest(after)
 			if err != nil {
 				return err
@@ -77,7 +77,7 @@ func (v *delivery) addAll(ctx context.Context, p *pool) error {
 				return err
 			}
 		}
-		if len(owed) < owedBlobs {
+		if len(queued) < blobsPerRead {
 			return nil
 		}
 	}
@@ -182,15 +182,15 @@ func (v *delivery) put(ctx, transit context.Context, m *synccrypt.Manifest, inde
 	return v.r.putBlob(ctx, transit, hash, sealed)
 }
 
-// blobLane returns the back-off of a relay's blobs, as pauseBlobs left it.
-func (d *Device) blobLane(relay int64) devicestore.Lane {
-	var lane devicestore.Lane
+// blobBackoff returns the back-off of a relay's blobs, as pauseBlobs left it.
+func (d *Device) blobBackoff(relay int64) devicestore.Backoff {
+	var backoff devicestore.Backoff
 	text, err := os.ReadFile(d.pausedPath(relay))
-	if err != nil || json.Unmarshal(text, &lane) != nil {
-		return devicestore.Lane{}
+	if err != nil || json.Unmarshal(text, &backoff) != nil {
+		return devicestore.Backoff{}
 	}
-	lane.Reason = printable(lane.Reason)
-	return lane
+	backoff.Reason = printable(backoff.Reason)
+	return backoff
 }
 
 // pauseBlobs records why a relay refuses blobs, or clears the pause if refusal
@@ -199,7 +199,7 @@ func (d *Device) pauseBlobs(relay int64, refusal error) error {
 	if refusal == nil {
 		return ignoreAbsent(platform.Remove(d.pausedPath(relay)))
 	}
-	text, err := json.Marshal(d.laneAfter(refusal, d.blobLane(relay)))
+	text, err := json.Marshal(d.backoffAfter(refusal, d.blobBackoff(relay)))
 	if err != nil {
 		return local(err)
 	}

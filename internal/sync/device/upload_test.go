@@ -98,7 +98,7 @@ func TestLateRelayGetsChunks(t *testing.T) {
 	data := bytesOf(10, 5*chunk)
 	m := attach(t, a, data)
 	syncAll(t, a, b)
-	if err := b.AddRelay(late.door.URL); err != nil {
+	if err := b.AddRelay(late.proxy.URL); err != nil {
 		t.Fatal(err)
 	}
 	syncAll(t, b)
@@ -130,7 +130,7 @@ func TestQuotaStopsBlobsOnly(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r := s.Relays[0]; r.Blobs != 1 || r.BlobPause.Reason != "413 "+reason || r.Push.Reason != "" || r.Owed != 0 {
+		if r := s.Relays[0]; r.Blobs != 1 || r.BlobPause.Reason != "413 "+reason || r.Push.Reason != "" || r.Unsent != 0 {
 			t.Errorf("status %+v, want blobs paused for %s", r, reason)
 		}
 		relay := soleRelay(t, a)
@@ -150,8 +150,8 @@ func TestQuotaStopsBlobsOnly(t *testing.T) {
 		h.again(false)
 		syncAll(t, a, b)
 		wantBlob(t, b, m.BlobID, data)
-		if lane := a.blobLane(relay.ID); lane != (devicestore.Lane{}) {
-			t.Errorf("the pause is left: %+v", lane)
+		if backoff := a.blobBackoff(relay.ID); backoff != (devicestore.Backoff{}) {
+			t.Errorf("the pause is left: %+v", backoff)
 		}
 	}
 	f("quota_exceeded", fmt.Sprintf("MAX_OWNER_BYTES=%d", 2*chunk))
@@ -176,8 +176,8 @@ func TestFilesThatFitAreCompleted(t *testing.T) {
 		if err := d.newLink(soleRelay(t, d), false, nil).blobs(t.Context(), true); err != nil {
 			t.Fatal(err)
 		}
-		if owed := soleRelay(t, d).Blobs; owed != files-fit {
-			t.Errorf("synced before: %v: %d files are complete, want %d", synced, files-owed, fit)
+		if queued := soleRelay(t, d).Blobs; queued != files-fit {
+			t.Errorf("synced before: %v: %d files are complete, want %d", synced, files-queued, fit)
 		}
 	}
 }
@@ -218,7 +218,7 @@ func TestForgottenDuringDelivery(t *testing.T) {
 	}
 }
 
-func TestDeletedBlobIsOwedNoMore(t *testing.T) {
+func TestDeletedBlobLeavesTheQueue(t *testing.T) {
 	h := newHouse(t)
 	d := newTestDevice(t, newKey(t), "", h)
 	m := attach(t, d, bytesOf(12, chunk))
@@ -246,8 +246,8 @@ func TestDamagedChunkDoesNotCountAsSynced(t *testing.T) {
 		t.Fatal(err)
 	}
 	syncFails(t, d, m.BlobID, "damaged")
-	if owed := soleRelay(t, d).Blobs; owed != 1 {
-		t.Errorf("%d files are owed, want only the damaged one", owed)
+	if queued := soleRelay(t, d).Blobs; queued != 1 {
+		t.Errorf("%d files are owed, want only the damaged one", queued)
 	}
 	if err := os.WriteFile(path, sealed, 0o600); err != nil {
 		t.Fatal(err)

@@ -30,11 +30,11 @@ func TestDeviceSync(t *testing.T) {
 	mustDevice(t, one, "", "put", "notes", "a", `{"n":1}`)
 	mustDevice(t, one, "", "put", "notes", "b", `{"n":2}`)
 	before := statusOf(t, one)
-	if r := before.Relays[0]; r.State != "pending" || r.Owed != 2 || before.Rows != 2 || before.Device != "one" {
+	if r := before.Relays[0]; r.State != "pending" || r.Unsent != 2 || before.Rows != 2 || before.Device != "one" {
 		t.Errorf("%+v", before)
 	}
 	wantDevice(t, "sync", deviceIn(t, one, "", "sync"), cmdline.ExitOK, "^"+url+": sent 2, received 2, rows changed 0\n$", "^$")
-	if r := statusOf(t, one).Relays[0]; r.State != "synced" || r.Owed != 0 || r.SyncedAt == nil {
+	if r := statusOf(t, one).Relays[0]; r.State != "synced" || r.Unsent != 0 || r.SyncedAt == nil {
 		t.Errorf("%+v", r)
 	}
 	wantDevice(t, "not asked yet", deviceIn(t, two, "", "status"), cmdline.ExitOK, url+": pending, never synced\n", "^$")

@@ -87,7 +87,7 @@ type deviceStatus struct {
 type relayStatus struct {
 	URL        string        `json:"url"`
 	State      string        `json:"state"` // see deviceStatusHelp
-	Owed       int64         `json:"owed"`  // events to send
+	Unsent     int64         `json:"owed"`  // events to send
 	Unseen     int64         `json:"unseen"`
 	Missing    int64         `json:"missing"`
 	Blobs      int64         `json:"blobs"` // files to send
@@ -95,9 +95,9 @@ type relayStatus struct {
 	Reseeds    int           `json:"reseeds"` // how often everything was uploaded again
 	UsedBytes  int64         `json:"usedBytes"`
 	QuotaBytes int64         `json:"quotaBytes"`
-	Push       laneStatus    `json:"push"`
-	Pull       laneStatus    `json:"pull"`
-	Files      laneStatus    `json:"files"` // set if the relay has no room for files
+	Push       backoffStatus `json:"push"`
+	Pull       backoffStatus `json:"pull"`
+	Files      backoffStatus `json:"files"` // set if the relay has no room for files
 	Refused    []refusedText `json:"refused"`
 
 	// Both are left out unless a re-key concerns the relay.
@@ -105,8 +105,8 @@ type relayStatus struct {
 	EarlierPhraseWorks bool                    `json:"earlierPhraseWorks,omitempty"`
 }
 
-// laneStatus says why one direction of the sync is paused, and until when.
-type laneStatus struct {
+// backoffStatus says why one direction of the sync is paused, and until when.
+type backoffStatus struct {
 	Until  *time.Time `json:"until,omitempty"`
 	Reason string     `json:"reason,omitempty"`
 }
@@ -128,9 +128,9 @@ func statusFrom(dir string, of device.Status) deviceStatus {
 	}
 	for _, r := range of.Relays {
 		relay := relayStatus{
-			URL: r.URL, State: r.State, Owed: r.Owed, Unseen: r.Unseen, Blobs: r.Blobs, SyncedAt: known(r.SyncedAt),
+			URL: r.URL, State: r.State, Unsent: r.Unsent, Unseen: r.Unseen, Blobs: r.Blobs, SyncedAt: known(r.SyncedAt),
 			Reseeds: r.Reseeds, UsedBytes: r.UsedBytes, QuotaBytes: r.QuotaBytes, Missing: r.Missing,
-			Push: laneFrom(r.Push), Pull: laneFrom(r.Pull), Files: laneFrom(r.BlobPause), Refused: []refusedText{},
+			Push: backoffFrom(r.Push), Pull: backoffFrom(r.Pull), Files: backoffFrom(r.BlobPause), Refused: []refusedText{},
 			OldPhrase: r.OldPhrases.Last, EarlierPhraseWorks: r.OldPhrases.Abandoned,
 		}
 		for _, c := range r.Refusals {
@@ -150,8 +150,8 @@ func known(t time.Time) *time.Time {
 	return &t
 }
 
-func laneFrom(l devicestore.Lane) laneStatus {
-	return laneStatus{Until: known(l.Until), Reason: l.Reason}
+func backoffFrom(l devicestore.Backoff) backoffStatus {
+	return backoffStatus{Until: known(l.Until), Reason: l.Reason}
 }
 
 // text formats the status, escaping text that came from a relay.
@@ -238,7 +238,7 @@ func (r relayStatus) text() string {
 	for _, of := range []struct {
 		n    int64
 		what string
-	}{{r.Missing, "missing"}, {r.Owed, "to send"}, {r.Blobs, "files to send"}, {r.Unseen, "sent and not yet handed back"}} {
+	}{{r.Missing, "missing"}, {r.Unsent, "to send"}, {r.Blobs, "files to send"}, {r.Unseen, "sent and not yet handed back"}} {
 		if of.n > 0 {
 			add("%d %s", of.n, of.what)
 		}
@@ -257,8 +257,8 @@ func (r relayStatus) waits(now time.Time) []string {
 		return nil
 	}
 	type wait struct {
-		what string
-		lane laneStatus
+		what    string
+		backoff backoffStatus
 	}
 	list := []wait{{"sending", r.Push}, {"receiving", r.Pull}, {"sending files", r.Files}}
 	if r.Push.Reason == r.Pull.Reason {
@@ -267,10 +267,10 @@ func (r relayStatus) waits(now time.Time) []string {
 	var texts []string
 	for _, w := range list {
 		switch {
-		case w.lane.Until != nil && w.lane.Until.After(now):
-			texts = append(texts, fmt.Sprintf("%s waits until %s: %s", w.what, timeText(w.lane.Until), w.lane.Reason))
-		case w.lane.Reason != "":
-			texts = append(texts, fmt.Sprintf("%s failed: %s", w.what, w.lane.Reason))
+		case w.backoff.Until != nil && w.backoff.Until.After(now):
+			texts = append(texts, fmt.Sprintf("%s waits until %s: %s", w.what, timeText(w.backoff.Until), w.backoff.Reason))
+		case w.backoff.Reason != "":
+			texts = append(texts, fmt.Sprintf("%s failed: %s", w.what, w.backoff.Reason))
 		}
 	}
 	return texts

@@ -98,18 +98,18 @@ func TestStatusText(t *testing.T) {
 	}
 	f("relay      http://a: synced 2026-01-02T15:04:05Z\n", relayStatus{State: device.StateSynced, SyncedAt: &at})
 	f("relay      http://a: pending, 2 to send, 1 files to send, 3 sent and not yet handed back, never synced\n",
-		relayStatus{State: device.StatePending, Owed: 2, Blobs: 1, Unseen: 3})
+		relayStatus{State: device.StatePending, Unsent: 2, Blobs: 1, Unseen: 3})
 	f("relay      http://a: backing off, last synced 2026-01-02T15:04:05Z\n           all waits until 2026-01-02T15:04:05Z: x\\x1b\n",
-		relayStatus{State: device.StateBackingOff, SyncedAt: &at, Push: laneStatus{&soon, "x\x1b"}, Pull: laneStatus{&soon, "x\x1b"}})
+		relayStatus{State: device.StateBackingOff, SyncedAt: &at, Push: backoffStatus{&soon, "x\x1b"}, Pull: backoffStatus{&soon, "x\x1b"}})
 	f("relay      http://a: backing off\n           sending waits until 2026-01-02T15:04:05Z: 413\n           receiving failed: 500\n"+
 		"           sending files failed: quota\n",
-		relayStatus{State: device.StateBackingOff, Push: laneStatus{&soon, "413"}, Pull: laneStatus{&past, "500"}, Files: laneStatus{nil, "quota"}})
+		relayStatus{State: device.StateBackingOff, Push: backoffStatus{&soon, "413"}, Pull: backoffStatus{&past, "500"}, Files: backoffStatus{nil, "quota"}})
 	f("relay      http://a: closed, the phrase no longer works there: \"sluice device rekey\"\n",
-		relayStatus{State: device.StateClosed, UsedBytes: 5, QuotaBytes: 1500, Push: laneStatus{&soon, "410"}})
+		relayStatus{State: device.StateClosed, UsedBytes: 5, QuotaBytes: 1500, Push: backoffStatus{&soon, "410"}})
 	f("relay      http://a: reseeding, 9 to send\n           used 5 bytes of 1.5 kB (1500 bytes) there\n"+
 		"           refused 3 as bad_tag, last e\\x1b at 2026-01-02T15:04:05Z\n",
 		relayStatus{
-			State: device.StateReseeding, Owed: 9, UsedBytes: 5, QuotaBytes: 1500,
+			State: device.StateReseeding, Unsent: 9, UsedBytes: 5, QuotaBytes: 1500,
 			Refused: []refusedText{{Reason: "bad_tag", Count: 3, LastEvent: "e\x1b", LastAt: &at}},
 		})
 	none := string(deviceStatus{Deferred: 2, NextDue: &at}.text(render.Options{}, at))

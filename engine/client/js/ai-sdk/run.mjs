@@ -13,7 +13,7 @@ import { aliveType, failedText, interruptedText } from "./wire.mjs";
 /** @import { ChatsOptions, Generate, Turn, Usage } from "../ai-sdk-server.mjs" */
 /** @import { Accepted } from "./post.mjs" */
 /** @import { Json } from "./wire.mjs" */
-/** @typedef {{sluice: Client, beat: number, update: ChatsOptions<any>["update"], report: (error: unknown) => void}} Worker */
+/** @typedef {{sluice: Client, interval: number, update: ChatsOptions<any>["update"], report: (error: unknown) => void}} Worker */
 /** @typedef {"stopped" | "interrupted" | "lost"} Cause */
 
 /** How long an aborted stream may go on. A tool may be about to return, and its result should be saved. */
@@ -72,7 +72,7 @@ export class Run {
 
 	/** Writes the whole reply, and releases the session. It never rejects. @param {Generate<any>} generate */
 	async perform(generate) {
-		const heartbeat = setInterval(() => this.#beat(), this.#worker.beat);
+		const heartbeat = setInterval(() => this.#sendHeartbeat(), this.#worker.interval);
 		try {
 			await this.#begin();
 			await this.#read(generate);
@@ -118,7 +118,7 @@ export class Run {
 		this.#errorText ??= errorText;
 	}
 
-	#beat() {
+	#sendHeartbeat() {
 		try {
 			this.#session.emit(aliveType, undefined, { run: this.id, severity: "debug" });
 		} catch {

@@ -1,30 +1,30 @@
 // Tells a dead worker from one that is only cut off for a moment (R4330 to R4332).
 //
-// A worker publishes a heartbeat ten times in `interruptAfter`, and all waits here count in those beats.
+// A worker publishes a heartbeat ten times in `interruptAfter`, and all waits here count in those intervals.
 // No two machines' clocks are compared: the relay says how old a session's last event is.
 import { childOf, sleep } from "./signals.mjs";
 import { demand, isClosed, lookUp } from "./wire.mjs";
 
 /** @import { Client, ListedSession } from "../client.mjs" */
 
-/** A tab first asks the relay up to two beats after the last event. One more is left for its requests. */
-const patientBeats = 7;
+/** A tab first asks the relay up to two intervals after the last event. One more is left for its requests. */
+const patientIntervals = 7;
 /** Less than a tab waits in all, so that a server takes the prompt of a tab that has given up. */
-const overdueBeats = 6;
+const overdueIntervals = 6;
 /** The relay may have just restarted. By default this is longer than the 5 s between a client's attempts to reconnect. */
-const graceBeats = 2;
+const graceIntervals = 2;
 /** If the relay has the run's end, the tab's stream is only late. The wait is bounded, because the session may have been deleted and begun again. */
 const lateStreamTime = 30_000;
 
 /** Returns the time between heartbeats. @param {number} [interruptAfter] */
-export function beatOf(interruptAfter = 30_000) {
+export function heartbeatIntervalOf(interruptAfter = 30_000) {
 	demand(interruptAfter >= 2000 && interruptAfter <= 3_600_000, "interruptAfter must be from 2,000 to 3,600,000 milliseconds");
 	return interruptAfter / 10;
 }
 
-/** @param {Client} sluice @param {string} session @param {number} beat @param {AbortSignal} [signal] */
-async function isOverdue(sluice, session, beat, signal) {
-	const { row } = await lookUp(sluice, session, { since: `${Math.round(overdueBeats * beat)}ms`, signal });
+/** @param {Client} sluice @param {string} session @param {number} interval @param {AbortSignal} [signal] */
+async function isOverdue(sluice, session, interval, signal) {
+	const { row } = await lookUp(sluice, session, { since: `${Math.round(overdueIntervals * interval)}ms`, signal });
 	return !row;
 }
 
@@ -33,14 +33,14 @@ const positionOf = (row) => `${row?.position?.epoch}:${row?.position?.seq}`;
 
 /**
  * Looks a session up for a server that wants to start a run. If it is not busy but has an open run, that run's worker is dead.
- * @param {Client} sluice @param {string} session @param {number} beat @param {AbortSignal} signal
+ * @param {Client} sluice @param {string} session @param {number} interval @param {AbortSignal} signal
  */
-export async function checkBusy(sluice, session, beat, signal) {
+export async function checkBusy(sluice, session, interval, signal) {
 	const first = await lookUp(sluice, session, { signal });
 	if (!first.row?.run) return { ...first, isBusy: false };
-	const maybeDead = await isOverdue(sluice, session, beat, signal);
+	const maybeDead = await isOverdue(sluice, session, interval, signal);
 	// Even a live run gets a second look: the tab may have heard of its end through another node.
-	await sleep(maybeDead ? graceBeats * beat : beat / 10, signal);
+	await sleep(maybeDead ? graceIntervals * interval : interval / 10, signal);
 	const second = await lookUp(sluice, session, { signal });
 	const isDead = maybeDead && positionOf(second.row) === positionOf(first.row);
 	return { ...second, isBusy: Boolean(second.row?.run) && !isDead };
@@ -51,18 +51,18 @@ export class Silence {
 	#sluice;
 	#session;
 	#run;
-	#beat;
+	#interval;
 	#wasHeard = false;
 	#hasSeenOutage = false;
 	/** @type {{position: string, deadline: number} | undefined} set while the relay answers, and shows no progress */
 	#count;
 
-	/** @param {{sluice: Client, session: string, beat: number}} chat @param {string} run @param {AbortSignal} signal @param {() => void} onSilent */
-	constructor({ sluice, session, beat }, run, signal, onSilent) {
+	/** @param {{sluice: Client, session: string, interval: number}} chat @param {string} run @param {AbortSignal} signal @param {() => void} onSilent */
+	constructor({ sluice, session, interval }, run, signal, onSilent) {
 		this.#sluice = sluice;
 		this.#session = session;
 		this.#run = run;
-		this.#beat = beat;
+		this.#interval = interval;
 		this.#wait(signal).then(onSilent, () => {}); // the signal has aborted, or the client is closed
 	}
 
@@ -75,7 +75,7 @@ export class Silence {
 	async #wait(signal) {
 		for (;;) {
 			const left = (this.#count?.deadline ?? Infinity) - performance.now();
-			await sleep(Math.max(0, Math.min(this.#beat, left)), signal);
+			await sleep(Math.max(0, Math.min(this.#interval, left)), signal);
 			const isOver = !this.#wasHeard && await this.#poll(signal);
 			signal.throwIfAborted();
 			if (isOver && !this.#wasHeard) return;
@@ -87,14 +87,14 @@ export class Silence {
 	/** Reports whether the silence has lasted long enough. @param {AbortSignal} parent */
 	async #poll(parent) {
 		const request = childOf(parent);
-		const timer = setTimeout(() => request.abort(), 2 * this.#beat); // the client would retry through an outage
+		const timer = setTimeout(() => request.abort(), 2 * this.#interval); // the client would retry through an outage
 		try {
 			const { row } = await lookUp(this.#sluice, this.#session, { signal: request.signal });
 			const position = row?.run === this.#run ? positionOf(row) : "";
 			if (position === this.#count?.position) return performance.now() >= this.#count.deadline;
 			const hasEnded = row?.run !== this.#run && Boolean(row?.run ?? row?.last_run);
-			const isOld = !hasEnded && !this.#hasSeenOutage && await isOverdue(this.#sluice, this.#session, this.#beat, request.signal);
-			const patience = (isOld ? graceBeats : patientBeats) * this.#beat;
+			const isOld = !hasEnded && !this.#hasSeenOutage && await isOverdue(this.#sluice, this.#session, this.#interval, request.signal);
+			const patience = (isOld ? graceIntervals : patientIntervals) * this.#interval;
 			this.#count = { position, deadline: performance.now() + (hasEnded ? Math.max(patience, lateStreamTime) : patience) };
 		} catch (error) {
 			if (isClosed(error)) throw error;

@@ -19,11 +19,11 @@ export class Tab {
 	/** @type {Set<() => void>} */
 	onInterrupt = new Set();
 
-	/** @param {Client} sluice @param {string} session @param {number} beat */
-	constructor(sluice, session, beat) {
+	/** @param {Client} sluice @param {string} session @param {number} interval */
+	constructor(sluice, session, interval) {
 		this.sluice = sluice;
 		this.session = session;
-		this.beat = beat;
+		this.interval = interval;
 	}
 
 	/** @param {boolean} isOwn @param {AbortSignal} [signal] */

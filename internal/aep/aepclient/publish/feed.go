@@ -133,7 +133,7 @@ func (s feedSource) Read(p []byte) (int, error) {
 // reading. It blocks while the batch is full.
 func (f *feed) addLocked(rec input.Record) bool {
 	text, long := rec.Text, rec.Err == input.ErrTooLong
-	for !f.ended && f.crowdedLocked(len(text), long) {
+	for !f.ended && f.isFullLocked(len(text), long) {
 		f.full = true
 		f.changed.Broadcast()
 		f.changed.Wait()
@@ -165,9 +165,9 @@ func (f *feed) addLocked(rec input.Record) bool {
 	return true
 }
 
-// crowdedLocked reports whether a line of n bytes must wait for the next batch.
+// isFullLocked reports whether a line of n bytes must wait for the next batch.
 // Overlong lines count towards the line limit only.
-func (f *feed) crowdedLocked(n int, long bool) bool {
+func (f *feed) isFullLocked(n int, long bool) bool {
 	b := f.open
 	return len(b.lines)+len(b.refused) >= f.limits.lines ||
 		(!long && len(b.lines) > 0 && len(b.body)+n+1 > f.limits.bytes)

@@ -70,10 +70,10 @@ func (l *rateLimit) pause(ctx context.Context) error {
 // goBack queues rest, whose first line was refused for now, and all that was sent
 // after it. Lines that have overtaken are sent again too, so that the last copy of
 // each arrives in order.
-func (s *stream) goBack(rest flight, refusal *message) {
-	s.recall()
+func (s *stream) goBack(rest subBatch, refusal *message) {
+	s.takeBack()
 	rest.again = true
-	s.queue = append([]flight{rest}, s.queue...)
+	s.queue = append([]subBatch{rest}, s.queue...)
 	s.limit.refusal = fmt.Errorf("the relay says %s", refusal.why())
 	if !s.limit.isRecent() {
 		s.o.Notice(fmt.Sprintf("%v; sending more slowly", s.limit.refusal))

@@ -24,7 +24,7 @@ func (s *stream) settle(r settled) error {
 		if !ok {
 			break
 		}
-		f := confirmed.Cargo
+		f := confirmed.Data
 		s.outage.over()
 		if s.isIdle() {
 			s.o.Patience.confirmed(r.at.Sub(confirmed.Sent))
@@ -58,7 +58,7 @@ func (s *stream) settle(r settled) error {
 
 // match finds the line of each error by its id. Lines may share an id; their errors
 // arrive in line order.
-func (s *stream) match(f flight, frames []*message) []lineError {
+func (s *stream) match(f subBatch, frames []*message) []lineError {
 	if len(frames) == 0 {
 		return nil
 	}
@@ -93,7 +93,7 @@ func firstTemporary(errs []lineError) (first lineError, found bool) {
 
 // count counts the lines of a confirmed flight and reports the refused ones. It
 // skips the errors of later lines, which are sent again.
-func (s *stream) count(f flight, errs []lineError) error {
+func (s *stream) count(f subBatch, errs []lineError) error {
 	var strict error
 	refused := map[int]bool{}
 	for _, e := range errs {
@@ -138,7 +138,7 @@ func (s *stream) count(f flight, errs []lineError) error {
 
 // advance reports a flight whose lines are accepted or refused. It does not wait for
 // the batch's end, which a rate limit may put minutes away.
-func (s *stream) advance(f flight) {
+func (s *stream) advance(f subBatch) {
 	s.tooLongCloses = 0
 	s.settledBytes = max(s.settledBytes, f.batch.offset+int64(f.batch.lines[f.to-1].end))
 	if f.to == len(f.batch.lines) {

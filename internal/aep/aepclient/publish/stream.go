@@ -27,7 +27,7 @@ const (
 )
 
 // flight is part of a batch that is sent together, followed by a ping.
-type flight struct {
+type subBatch struct {
 	batch *batch
 	span
 	again bool // sent before
@@ -47,9 +47,9 @@ type stream struct {
 	drained bool  // batches is closed, or nothing more is wanted
 	ending  error // a local refusal, returned once earlier lines are confirmed
 
-	queue  []flight                 // to be sent, the oldest first
-	window transport.Window[flight] // those whose pong is due
-	texts  [][]byte                 // scratch for launch
+	queue  []subBatch                 // to be sent, the oldest first
+	window transport.Window[subBatch] // those whose pong is due
+	texts  [][]byte                   // scratch for launch
 	// Positions in the bodies of all batches: where the settled lines end, and the batches taken.
 	settledBytes, takenBytes int64
 
@@ -192,7 +192,7 @@ func (s *stream) serve(ctx context.Context, conn *socketConn, stall *transport.W
 	}()
 	s.requeue()
 	// The relay's rate is not known yet, so the first flights have one line.
-	s.window = transport.NewWindow[flight](1)
+	s.window = transport.NewWindow[subBatch](1)
 	done, err = s.drive(ctx, conn, in)
 	isSilent := conn.wire.Watchdog.Fired()
 	if (!isSilent && !stall.Fired()) || done || isFinal(err) {
@@ -213,7 +213,7 @@ func isFinal(err error) bool {
 	return errors.Is(err, ErrFinal) || errors.Is(err, ErrRefusedLine) || errors.Is(err, ErrGaveUp)
 }
 
-func (s *stream) isIdle() bool { return len(s.queue)+len(s.window.Flights) == 0 }
+func (s *stream) isIdle() bool { return len(s.queue)+len(s.window.Unconfirmed) == 0 }
 
 // silenceLimit returns how long the relay may send nothing at all.
 func (s *stream) silenceLimit() time.Duration {
@@ -242,23 +242,23 @@ func (s *stream) pingInterval() time.Duration {
 // requeue moves unconfirmed flights to the front of the queue, after the events
 // that renew claims.
 func (s *stream) requeue() {
-	s.recall()
-	s.queue = slices.DeleteFunc(s.queue, func(f flight) bool { return f.claim })
+	s.takeBack()
+	s.queue = slices.DeleteFunc(s.queue, func(f subBatch) bool { return f.claim })
 	if len(s.queue) == 0 {
 		s.outage.over()
 	}
 	if b := s.claims.batch(); s.o.Socket.HelloClaims == 0 && len(b.lines) > 0 {
-		s.queue = append([]flight{{batch: b, span: span{0, len(b.lines)}, claim: true}}, s.queue...)
+		s.queue = append([]subBatch{{batch: b, span: span{0, len(b.lines)}, claim: true}}, s.queue...)
 	}
 }
 
 // recall moves the flights under way to the front of the queue. Their pongs, and
 // the errors before those, are then ignored.
-func (s *stream) recall() {
-	var again []flight
-	for _, sent := range s.window.Recall() {
-		sent.Cargo.again = true
-		again = append(again, sent.Cargo)
+func (s *stream) takeBack() {
+	var again []subBatch
+	for _, sent := range s.window.TakeUnconfirmed() {
+		sent.Data.again = true
+		again = append(again, sent.Data)
 	}
 	s.queue = append(again, s.queue...)
 }
@@ -319,7 +319,7 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 // hasRoom reports whether another flight may be sent.
 func (s *stream) hasRoom() bool {
 	if s.oneByOne || s.limit.isRecent() {
-		return len(s.window.Flights) == 0
+		return len(s.window.Unconfirmed) == 0
 	}
 	return s.window.HasRoom()
 }
@@ -352,7 +352,7 @@ func (s *stream) accept(b *batch, open bool) {
 		s.finish(b)
 		return
 	}
-	s.queue = append(s.queue, flight{batch: b, span: span{0, len(b.lines)}})
+	s.queue = append(s.queue, subBatch{batch: b, span: span{0, len(b.lines)}})
 }
 
 // screen removes lines that are not events with an id: the relay would execute
@@ -460,8 +460,8 @@ func (s *stream) broken(in *inbox, err error) error {
 		return err
 	}
 	s.oneByOne = true
-	if sent := s.window.Flights; len(sent) == 1 && !sent[0].Cargo.claim && sent[0].Events == 1 {
-		f := sent[0].Cargo
+	if sent := s.window.Unconfirmed; len(sent) == 1 && !sent[0].Data.claim && sent[0].Events == 1 {
+		f := sent[0].Data
 		s.outage.backoff.Reset() // the relay is there
 		s.tooLongCloses++
 		if s.tooLongCloses < maxTooLongCloses {
@@ -469,7 +469,7 @@ func (s *stream) broken(in *inbox, err error) error {
 		}
 		r := Refusal{Line: f.batch.lines[f.from].number, Reason: client.Join("longer than the relay takes", closed.Reason)}
 		s.refuse(r)
-		s.window.Recall()
+		s.window.TakeUnconfirmed()
 		s.advance(f)
 		if err := s.strict(r); err != nil {
 			return err

@@ -7,20 +7,20 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/pairing"
 )
 
-// withoutTwins leaves out each session that only reports if an adapter publishes the
+// mergePairs leaves out each session that only reports if an adapter publishes the
 // same one. The adapter's latest session gets what the twin has used beyond all of
 // them (R1246). A twin of another owner stays apart (R1747). It keeps the order, and
 // changes none of its arguments.
-func withoutTwins(all []*Session) (kept []*Session) {
+func mergePairs(all []*Session) (kept []*Session) {
 	type pair struct {
-		twin, latest *Session
+		otel, latest *Session
 		part         uint32 // of latest
 		counted      Usage  // by the adapter's sessions, in the twin's currency
 	}
 	pairs := map[key]*pair{}
 	for _, s := range all {
-		if id, isTwin := pairing.CutOTelSuffix(s.Name); isTwin {
-			pairs[key{s.Fleet, id}] = &pair{twin: s, counted: Usage{Currency: s.Usage.Currency}}
+		if id, isOTel := pairing.CutOTelSuffix(s.Name); isOTel {
+			pairs[key{s.Fleet, id}] = &pair{otel: s, counted: Usage{Currency: s.Usage.Currency}}
 		}
 	}
 	for _, s := range all {
@@ -29,7 +29,7 @@ func withoutTwins(all []*Session) (kept []*Session) {
 			continue
 		}
 		p := pairs[key{s.Fleet, id}]
-		if p.twin.Owner != "" && p.twin.Owner != s.Owner {
+		if p.otel.Owner != "" && p.otel.Owner != s.Owner {
 			continue
 		}
 		p.counted = p.counted.plus(s.Usage)
@@ -41,9 +41,9 @@ func withoutTwins(all []*Session) (kept []*Session) {
 	for _, p := range pairs {
 		if p.latest != nil {
 			both := *p.latest
-			both.Usage = both.Usage.plus(p.twin.Usage.beyond(p.counted))
-			both.Incomplete = both.Incomplete || p.twin.Incomplete
-			replaced[p.latest], replaced[p.twin] = &both, nil
+			both.Usage = both.Usage.plus(p.otel.Usage.beyond(p.counted))
+			both.Incomplete = both.Incomplete || p.otel.Incomplete
+			replaced[p.latest], replaced[p.otel] = &both, nil
 		}
 	}
 	for _, s := range all {

@@ -9,7 +9,7 @@ import (
 )
 
 // Covers R1246 and R1747.
-func TestScreenShowsTwinsAsOne(t *testing.T) {
+func TestScreenShowsPairAsOne(t *testing.T) {
 	used := func(tokens int, cost float64) string {
 		return fmt.Sprintf(`,"usage":{"input_tokens":%d,"cost":%g,"currency":"USD"}`, tokens, cost)
 	}
@@ -23,19 +23,19 @@ func TestScreenShowsTwinsAsOne(t *testing.T) {
 			}
 		}
 	}
-	twin := rowOf("a.otel", "active", 0, used(100, 2))
-	f("1 session: 1 active; $2.00; 100 tokens", twin)
-	f("1 session: 1 idle; $2.00; 100 tokens", twin, rowOf("a", "idle", 0, ""))
-	f("1 session: 1 idle; $2.00; 120 tokens", twin, rowOf("a", "idle", 0, used(120, 1)))
-	f("2 sessions: 1 idle, 1 ended; $2.00; 100 tokens", twin, rowOf("a", "ended", 0, used(60, 1)), rowOf("a.2", "idle", 0, used(30, 0.5)))
-	f("2 sessions: 1 active, 1 idle; $3.00; 101 tokens", twin, rowOf("a", "idle", 0, `,"fleet":"other"`+used(1, 1)))
-	f("2 sessions: 1 active, 1 idle; $3.00; 101 tokens", twin, rowOf("a.b", "idle", 0, used(1, 1)))
+	otel := rowOf("a.otel", "active", 0, used(100, 2))
+	f("1 session: 1 active; $2.00; 100 tokens", otel)
+	f("1 session: 1 idle; $2.00; 100 tokens", otel, rowOf("a", "idle", 0, ""))
+	f("1 session: 1 idle; $2.00; 120 tokens", otel, rowOf("a", "idle", 0, used(120, 1)))
+	f("2 sessions: 1 idle, 1 ended; $2.00; 100 tokens", otel, rowOf("a", "ended", 0, used(60, 1)), rowOf("a.2", "idle", 0, used(30, 0.5)))
+	f("2 sessions: 1 active, 1 idle; $3.00; 101 tokens", otel, rowOf("a", "idle", 0, `,"fleet":"other"`+used(1, 1)))
+	f("2 sessions: 1 active, 1 idle; $3.00; 101 tokens", otel, rowOf("a.b", "idle", 0, used(1, 1)))
 	const ann, bob = `,"owner":"ann"`, `,"owner":"bob"`
-	f("1 session: 1 idle; $2.00; 100 tokens", twin, rowOf("a", "idle", 0, ann))
-	twin = rowOf("a.otel", "active", 0, ann+used(100, 2))
-	f("1 session: 1 idle; $2.00; 100 tokens", twin, rowOf("a", "idle", 0, ann))
-	f("2 sessions: 1 active, 1 idle; $2.00; 100 tokens", twin, rowOf("a", "idle", 0, bob))
-	f("2 sessions: 1 active, 1 idle; $2.00; 100 tokens", twin, rowOf("a", "idle", 0, ""))
+	f("1 session: 1 idle; $2.00; 100 tokens", otel, rowOf("a", "idle", 0, ann))
+	otel = rowOf("a.otel", "active", 0, ann+used(100, 2))
+	f("1 session: 1 idle; $2.00; 100 tokens", otel, rowOf("a", "idle", 0, ann))
+	f("2 sessions: 1 active, 1 idle; $2.00; 100 tokens", otel, rowOf("a", "idle", 0, bob))
+	f("2 sessions: 1 active, 1 idle; $2.00; 100 tokens", otel, rowOf("a", "idle", 0, ""))
 }
 
 // Covers R1240.

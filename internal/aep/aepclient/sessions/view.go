@@ -81,7 +81,7 @@ func (v *View) Outage(text string) { v.outage, v.arriving = text, nil }
 func (v *View) Rows() []*Session { return slices.SortedFunc(maps.Values(v.rows), byUrgency) }
 
 // Shown is Rows with each pair of twins as one row (R1246).
-func (v *View) Shown() []*Session { return withoutTwins(v.Rows()) }
+func (v *View) Shown() []*Session { return mergePairs(v.Rows()) }
 
 // byUrgency puts first who has waited longest. Other sessions go by project and
 // name, so that they stay in place.

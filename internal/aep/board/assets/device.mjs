@@ -116,6 +116,6 @@ export async function endDevice() {
 }
 
 /** Ends the device if its token is no longer kept. */
-export async function endStrayDevice() {
+export async function endSignedOutDevice() {
 	if (savedDevice()?.token !== keptToken()) await endDevice();
 }

@@ -1,7 +1,7 @@
 // The switch "Notify this device", its options and its test, and the bell that opens them.
 
 import { Declined } from "./api.mjs";
-import { chooseRuns, endDevice, endStrayDevice, ownDevice, probe, renewDevice, savedDevice, startDevice, testDevice } from "./device.mjs";
+import { chooseRuns, endDevice, endSignedOutDevice, ownDevice, probe, renewDevice, savedDevice, startDevice, testDevice } from "./device.mjs";
 import { find, setText } from "./dom.mjs";
 import { format } from "./format.mjs";
 import { relay } from "./rows.mjs";
@@ -76,7 +76,7 @@ async function attempt(failure, step) {
 	} catch (error) {
 		report(sentence(`${failure}: ${/** @type {Error} */ (error).message}`), true);
 	}
-	await endStrayDevice(); // somebody may have signed out meanwhile
+	await endSignedOutDevice(); // somebody may have signed out meanwhile
 }
 
 /** Does what the person has asked for. The controls keep the focus, and ignore taps meanwhile. @param {string} failure @param {() => Promise<unknown>} step */

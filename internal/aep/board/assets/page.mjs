@@ -17,7 +17,7 @@ import { awaitedHere, questions, syncQuestions } from "./questions.mjs";
 import { codingTools, isForOthers, relay, rows } from "./rows.mjs";
 import { guardingRuns } from "./runguard.mjs";
 import { showRuns } from "./runs.mjs";
-import { fateOf, showSession } from "./session.mjs";
+import { linkedQuestionNote, showSession } from "./session.mjs";
 import { steadily } from "./steady.mjs";
 import { listed } from "./pairs.mjs";
 import { showUnapplied } from "./unconfirmed.mjs";
@@ -71,7 +71,7 @@ export function drawPage() {
 		find("#empty-token").hidden = relay.open;
 		if (past && view === "session") showSession(past);
 		const linked = showInbox(place);
-		setText(find("#inbox-gone"), past && place?.question && !linked ? fateOf(past, place.question) : "");
+		setText(find("#inbox-gone"), past && place?.question && !linked ? linkedQuestionNote(past, place.question) : "");
 		if (view === "fleet") showRuns();
 		showUnapplied();
 		showNoQuestions();

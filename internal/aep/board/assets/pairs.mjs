@@ -1,6 +1,6 @@
 // A tool can report through an adapter and through OpenTelemetry at once. The
 // page shows its two sessions as one, and counts their usage once (R1246),
-// unless the twin has another owner.
+// unless the otel has another owner.
 
 import { rows } from "./rows.mjs";
 import { onlyReports, placeKey, reportedSuffix } from "./wire.mjs";
@@ -10,11 +10,11 @@ import { onlyReports, placeKey, reportedSuffix } from "./wire.mjs";
 const maxPart = 2 ** 32 - 1;
 
 /**
- * Returns a row's twin, and which part of it the row is: an ended session goes on as ID.2.
+ * Returns a row's otel, and which part of it the row is: an ended session goes on as ID.2.
  * This repeats the relay's rule, which is in Go's package pairing (R2650).
  * @param {Row} row @param {Map<string, Row>} all @returns {[Row | undefined, number]}
  */
-function twinOf({ session, fleet }, all) {
+function otelRowOf({ session, fleet }, all) {
 	const find = (/** @type {string} */ id) => all.get(placeKey({ session: id + reportedSuffix, fleet }));
 	const exact = find(session);
 	const [, id, number] = /^(.+)\.([1-9]\d*)$/s.exec(session) ?? [];
@@ -22,7 +22,7 @@ function twinOf({ session, fleet }, all) {
 	return !exact && part >= 2 && part <= maxPart ? [find(id), part] : [exact, 1];
 }
 
-/** Returns the latest part's usage, with what the twin has used beyond all parts. @param {Row} latest @param {Row[]} parts @param {Row} twin @returns {Usage} */
+/** Returns the latest part's usage, with what the otel has used beyond all parts. @param {Row} latest @param {Row[]} parts @param {Row} otel @returns {Usage} */
 function usageOf({ usage: own = {} }, parts, { usage: reported = {} }) {
 	/** @param {"input_tokens" | "output_tokens" | "cost"} name @param {Row[]} counted */
 	const sum = (name, counted) => (own[name] ?? 0) + Math.max(counted.reduce((rest, { usage }) => rest - (usage?.[name] ?? 0), reported[name] ?? 0), 0);
@@ -37,17 +37,17 @@ function usageOf({ usage: own = {} }, parts, { usage: reported = {} }) {
 export function listed(all = rows) {
 	if (![...all.values()].some((row) => onlyReports(row.session))) return all;
 	/** @type {Map<Row, {row: Row, part: number}[]>} */
-	const byTwin = new Map();
+	const byOTelRow = new Map();
 	for (const row of all.values()) {
-		const [twin, part] = twinOf(row, all);
-		if (!twin || onlyReports(row.session) || (twin.owner && twin.owner !== row.owner)) continue;
-		byTwin.set(twin, [...byTwin.get(twin) ?? [], { row, part }]);
+		const [otel, part] = otelRowOf(row, all);
+		if (!otel || onlyReports(row.session) || (otel.owner && otel.owner !== row.owner)) continue;
+		byOTelRow.set(otel, [...byOTelRow.get(otel) ?? [], { row, part }]);
 	}
 	const shown = new Map(all);
-	for (const [twin, found] of byTwin) {
+	for (const [otel, found] of byOTelRow) {
 		const parts = found.sort((a, b) => b.part - a.part).map(({ row }) => row);
-		shown.delete(placeKey(twin));
-		shown.set(placeKey(parts[0]), { ...parts[0], usage: usageOf(parts[0], parts, twin), incomplete: parts[0].incomplete || twin.incomplete, twin: twin.session });
+		shown.delete(placeKey(otel));
+		shown.set(placeKey(parts[0]), { ...parts[0], usage: usageOf(parts[0], parts, otel), incomplete: parts[0].incomplete || otel.incomplete, otelSession: otel.session });
 	}
 	return shown;
 }

@@ -101,7 +101,7 @@ function nameFrom(place, events) {
 }
 
 /** Says what became of a question that is not in the inbox. @param {History} past @param {string} id */
-export function fateOf(past, id) {
+export function linkedQuestionNote(past, id) {
 	const asked = entries.flatMap((entry) => entry.asked ?? entry).findLast(({ kind, event }) => kind === "asked" && event.id === id);
 	if (!asked && isShort(past) && !past.failure) loadEarlier();
 	if ((past.loading || past.unread) && !asked) return "";
@@ -124,7 +124,7 @@ function noteOf(past) {
 function showFacts(place, row) {
 	const { cost, tokens } = spending(row ? [row] : []);
 	/** @type {Record<string, string | undefined>} */
-	const links = { Parent: row?.parent, Telemetry: row?.twin };
+	const links = { Parent: row?.parent, Telemetry: row?.otelSession };
 	const named = (/** @type {string | undefined} */ session) => session && nameAt({ session, fleet: place.fleet });
 	const facts = Object.entries({
 		Project: row?.project, Fleet: relay.readsAllFleets && place.fleet, Owner: row?.owner, Person: !row?.owner && row?.person, Host: row?.host, Agent: row?.agent, Tool: row?.tool,

@@ -1,7 +1,7 @@
 // The sign-in form, and signing out.
 
 import { readCredential } from "./credential.mjs";
-import { endStrayDevice } from "./device.mjs";
+import { endSignedOutDevice } from "./device.mjs";
 import { find, setText } from "./dom.mjs";
 import { isInstalled } from "./subscription.mjs";
 import { forgetToken, isKept, keepToken, setToken, token } from "./token.mjs";
@@ -12,7 +12,7 @@ const input = (selector) => /** @type {HTMLInputElement} */ (find(selector));
 /** Drops the token, and asks for one. @param {string} problem */
 export function askForToken(problem) {
 	forgetToken();
-	void endStrayDevice();
+	void endSignedOutDevice();
 	find("#sign-in").hidden = false;
 	setText(find("#token-error"), problem);
 	showAccount();
@@ -49,11 +49,11 @@ find("#paste-sign-in").onclick = async () => {
 
 input("#keep").onchange = () => {
 	keepToken(input("#keep").checked);
-	void endStrayDevice();
+	void endSignedOutDevice();
 };
 find("#sign-out").onclick = async () => {
 	forgetToken();
 	keepToken(false);
-	await endStrayDevice();
+	await endSignedOutDevice();
 	location.replace(location.pathname + location.search); // a new document holds nothing of the fleet
 };

@@ -50,7 +50,7 @@
  * @property {string} [parent]
  * @property {string[]} [commands]
  * @property {Usage} [usage]
- * @property {string} [twin] set by the page: the same session, as OpenTelemetry reports it
+ * @property {string} [otelSession] set by the page: the same session, as OpenTelemetry reports it
  * @property {number} [open_questions]
  * @property {number} [stale_questions] how many of them nobody seems to wait for
  * @property {string[]} [stale] the IDs of the listed ones among those

@@ -22,11 +22,11 @@ function usageOfShown(rows) {
 /** @param {AgentEvent[]} events */
 const orderOf = (events) => foldReported(events).map(({ kind, what, event }) => (kind === "tool" ? what : event.type));
 
-/** @type {{states: {given: Row}[], digests: {given: string}[], twins: {given: Row[]}[], orders: {given: AgentEvent[]}[]}} */
+/** @type {{states: {given: Row}[], digests: {given: string}[], pairs: {given: Row[]}[], orders: {given: AgentEvent[]}[]}} */
 const cases = JSON.parse(readFileSync(new URL("derived.json", import.meta.url), "utf8"));
 console.log(JSON.stringify({
 	states: cases.states.map(({ given }) => stateOf(given)),
 	digests: cases.digests.map(({ given }) => digest(JSON.parse(given))),
-	twins: cases.twins.map(({ given }) => usageOfShown(given)),
+	pairs: cases.pairs.map(({ given }) => usageOfShown(given)),
 	orders: cases.orders.map(({ given }) => orderOf(given)),
 }));

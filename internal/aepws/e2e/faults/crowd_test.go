@@ -89,15 +89,15 @@ func (w *writer) answer(e event) error {
 }
 
 // crowd is what several writers do in one life.
-type crowd struct {
+type writerGroup struct {
 	wg sync.WaitGroup
 
 	mu     sync.Mutex
 	faults []error
 }
 
-func startCrowd(addr string, writers []*writer) *crowd {
-	c := &crowd{}
+func startWriters(addr string, writers []*writer) *writerGroup {
+	c := &writerGroup{}
 	for _, w := range writers {
 		c.wg.Go(func() {
 			if err := w.run(addr); err != nil {
@@ -111,7 +111,7 @@ func startCrowd(addr string, writers []*writer) *crowd {
 }
 
 // wait waits until all have ended and fails the test if one was answered wrongly.
-func (c *crowd) wait(t *testing.T) {
+func (c *writerGroup) wait(t *testing.T) {
 	t.Helper()
 	c.wg.Wait()
 	for _, err := range c.faults {

@@ -105,10 +105,10 @@ func TestStalled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	owed := int64(2 * stalled * rounds * events * padBytes)
-	t.Logf("at most %d MiB of memory, %d MiB were owed", peak>>20, owed>>20)
-	if peak > 512<<20 || owed < peak+256<<20 {
-		t.Errorf("B60: %d bytes of memory, %d owed", peak, owed)
+	unsent := int64(2 * stalled * rounds * events * padBytes)
+	t.Logf("at most %d MiB of memory, %d MiB were owed", peak>>20, unsent>>20)
+	if peak > 512<<20 || unsent < peak+256<<20 {
+		t.Errorf("B60: %d bytes of memory, %d owed", peak, unsent)
 	}
 	for careful.n < last {
 		careful.take(t)

@@ -102,7 +102,7 @@ func (l *lives) one(t *testing.T, n int) {
 	}
 	probe.close()
 
-	crowd := startCrowd(p.Addr, l.writers[:1+l.random.IntN(len(l.writers))])
+	writerGroup := startWriters(p.Addr, l.writers[:1+l.random.IntN(len(l.writers))])
 	if away && l.retention > 0 { // what it has seen last leaves the log
 		poll.Until(t, "more than is kept", func() bool { return l.ledger.top() > first+2*int64(l.retention) })
 	}
@@ -116,7 +116,7 @@ func (l *lives) one(t *testing.T, n int) {
 		p.Kill()
 		l.killed++
 	}
-	crowd.wait(t)
+	writerGroup.wait(t)
 	testrelay.CheckLog(t, p)
 	if resumed != nil {
 		l.take(t, resumed)

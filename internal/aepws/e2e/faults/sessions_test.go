@@ -122,7 +122,7 @@ const late = 5 * time.Second
 func TestStop(t *testing.T) {
 	dir := t.TempDir()
 	p := start(t, dir)
-	book := newLedger()
+	history := newLedger()
 	var readers []*follower
 	for i := range 20 {
 		readers = append(readers, mustFollow(t, p.Addr, fmt.Sprint("reader", i), filterFrom("", "at_least_once")))
@@ -135,9 +135,9 @@ func TestStop(t *testing.T) {
 	var writers []*writer
 	for i := range 4 {
 		seed := rand.New(rand.NewPCG(random.Uint64(), 2))
-		writers = append(writers, &writer{name: fmt.Sprint("w", i), random: seed, ledger: book})
+		writers = append(writers, &writer{name: fmt.Sprint("w", i), random: seed, ledger: history})
 	}
-	crowd := startCrowd(p.Addr, writers)
+	writerGroup := startWriters(p.Addr, writers)
 	poll.Until(t, "1,000 events", func() bool { return readers[0].last() > 1000 })
 	began := time.Now()
 	if err := p.Terminate(); err != nil {
@@ -164,7 +164,7 @@ func TestStop(t *testing.T) {
 	if took := time.Since(began); took > 5*time.Second+late {
 		t.Errorf("case 41: it took %v", took)
 	}
-	crowd.wait(t)
+	writerGroup.wait(t)
 	testrelay.CheckLog(t, p)
 	for _, f := range readers {
 		items := f.end(t)
@@ -175,13 +175,13 @@ func TestStop(t *testing.T) {
 		}
 		wantRun(t, "live", items, items[0].Delivery.Sequence, items[len(items)-1].Delivery.Sequence)
 		for _, e := range items {
-			if err := book.enter(e.ID, e.Delivery.Sequence, false); err != nil {
+			if err := history.enter(e.ID, e.Delivery.Sequence, false); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	p = start(t, dir)
-	if lost := book.lost(whole(t, p.Addr, book.top())); lost != "" {
+	if lost := history.lost(whole(t, p.Addr, history.top())); lost != "" {
 		t.Errorf("AEPWSFAULTS-2: %s", lost)
 	}
 }

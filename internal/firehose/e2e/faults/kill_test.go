@@ -73,9 +73,9 @@ func (l *lives) one(t *testing.T, n int) {
 		l.skipped++
 	}
 
-	var crowd *crowd
+	var writerGroup *writerGroup
 	if l.random.IntN(4) > 0 { // else only the reservation ahead of use is under way
-		crowd = startCrowd(pub, l.ledger, 1+l.random.IntN(4), n+1)
+		writerGroup = startWriters(pub, l.ledger, 1+l.random.IntN(4), n+1)
 		time.Sleep(time.Duration(l.random.IntN(60)) * time.Millisecond) // the moment of the kill
 	}
 	l.clean = l.random.IntN(8) == 0
@@ -89,9 +89,9 @@ func (l *lives) one(t *testing.T, n int) {
 		l.killed++
 	}
 	answered := first
-	if crowd != nil {
-		crowd.wait(t)
-		answered = max(answered, crowd.answered)
+	if writerGroup != nil {
+		writerGroup.wait(t)
+		answered = max(answered, writerGroup.answered)
 	}
 	testrelay.CheckLog(t, p)
 

@@ -14,24 +14,24 @@ import (
 // F25: two relays on one directory both publish and stay ready, and neither
 // they nor their successor use a number twice.
 func TestOverlapNeverRepeatsANumber(t *testing.T) {
-	dir, book := t.TempDir(), newLedger()
+	dir, history := t.TempDir(), newLedger()
 	settings := []string{"FIREHOSE_SEQ_FLOOR=1", "FIREHOSE_SEQ_RESERVE=8"}
 	// The first pair finds no database, the second what the first has left.
 	for round := range 2 {
-		before := book.top()
+		before := history.top()
 		pair := []*process.Relay{start(t, dir, settings...), start(t, dir, settings...)}
-		var crowds []*crowd
+		var groups []*writerGroup
 		for i, p := range pair {
 			pub := newPublisher(p.Addr)
 			defer pub.close()
-			if seq := pub.must(t, book, newRepo(0).identity()); seq <= before {
+			if seq := pub.must(t, history, newRepo(0).identity()); seq <= before {
 				t.Errorf("round %d begins with %d after %d", round, seq, before)
 			}
-			crowds = append(crowds, startCrowd(pub, book, 2, 2*round+i))
+			groups = append(groups, startWriters(pub, history, 2, 2*round+i))
 		}
 		for i, p := range pair {
-			from := crowds[i].soFar()
-			poll.Until(t, "several blocks of numbers", func() bool { return crowds[i].soFar() > from+40 })
+			from := groups[i].soFar()
+			poll.Until(t, "several blocks of numbers", func() bool { return groups[i].soFar() > from+40 })
 			if status, text := testrelay.Readiness(t, p); strings.Contains(text, "firehose") { // a busy machine may delay a loop
 				t.Errorf("readiness: %d %s", status, text)
 			}
@@ -39,7 +39,7 @@ func TestOverlapNeverRepeatsANumber(t *testing.T) {
 			if err := p.Stop(); err != nil {
 				t.Fatal(err)
 			}
-			crowds[i].wait(t)
+			groups[i].wait(t)
 		}
 	}
 }

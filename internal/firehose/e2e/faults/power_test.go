@@ -48,7 +48,7 @@ func TestPowerCutBeforeSync(t *testing.T) {
 func TestPowerCuts(t *testing.T) {
 	random := seedFlag.Rand(t)
 	dir := t.TempDir()
-	book := newLedger()
+	history := newLedger()
 	cuts := testrelay.Kills(t, 20)
 	commits, lost, announced := 0, 0, 0
 	var changed []*repo // to be announced at the next start (F47)
@@ -65,7 +65,7 @@ func TestPowerCuts(t *testing.T) {
 		if err := p.Listening(); err != nil {
 			t.Fatal(err)
 		}
-		before := book.top()
+		before := history.top()
 		changed = p.work(t, random, life)
 		p.end(t)
 		held, _ := p.Held()
@@ -78,7 +78,7 @@ func TestPowerCuts(t *testing.T) {
 			if n > 0 && i.seq <= p.seen[n-1].seq {
 				t.Fatalf("FIREHOSEFAULTS-1: life %d: number %d after %d", life, i.seq, p.seen[n-1].seq)
 			}
-			if err := book.enter(i.seq, i.id); err != nil {
+			if err := history.enter(i.seq, i.id); err != nil {
 				t.Fatal(err)
 			}
 			if i.kind != firehose.KindCommit {

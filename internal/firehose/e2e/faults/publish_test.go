@@ -106,7 +106,7 @@ func (l *ledger) top() int64 {
 }
 
 // crowd is several goroutines that publish until no answer comes any more.
-type crowd struct {
+type writerGroup struct {
 	wg sync.WaitGroup
 
 	mu       sync.Mutex
@@ -116,9 +116,9 @@ type crowd struct {
 	faults   []error
 }
 
-// startCrowd starts n of them. Their repositories are told apart by life.
-func startCrowd(p *publisher, l *ledger, n, life int) *crowd {
-	c := &crowd{}
+// startWriters starts n of them. Their repositories are told apart by life.
+func startWriters(p *publisher, l *ledger, n, life int) *writerGroup {
+	c := &writerGroup{}
 	for i := range n {
 		r := newRepo(life*100 + i)
 		c.wg.Go(func() {
@@ -130,7 +130,7 @@ func startCrowd(p *publisher, l *ledger, n, life int) *crowd {
 }
 
 // step publishes one message and reports whether to go on.
-func (c *crowd) step(p *publisher, l *ledger, m message) bool {
+func (c *writerGroup) step(p *publisher, l *ledger, m message) bool {
 	seq, status, err := p.publish(m)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -157,14 +157,14 @@ func (c *crowd) step(p *publisher, l *ledger, m message) bool {
 }
 
 // soFar returns how many messages were answered.
-func (c *crowd) soFar() int {
+func (c *writerGroup) soFar() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.count
 }
 
 // wait waits until all have ended and fails the test if one had to.
-func (c *crowd) wait(t *testing.T) {
+func (c *writerGroup) wait(t *testing.T) {
 	t.Helper()
 	c.wg.Wait()
 	for _, err := range c.faults {

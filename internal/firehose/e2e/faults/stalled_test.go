@@ -40,7 +40,7 @@ func TestStalledConsumers(t *testing.T) {
 		fmt.Sprint("FIREHOSE_REPLAY_FRAMES=", stalledBound))
 	pub := newPublisher(p.Addr)
 	defer pub.close()
-	book := newLedger()
+	history := newLedger()
 	readers := []*follower{follow(t, p.Addr, noCursor), follow(t, p.Addr, noCursor), follow(t, p.Addr, 0)}
 	stalled := make([]*consumer, count)
 	for i := range stalled {
@@ -64,7 +64,7 @@ func TestStalledConsumers(t *testing.T) {
 	slow := 0
 	const most = 40 * stalledBound // far more than any socket takes
 	for last < most && slow < count {
-		last = pub.must(t, book, r.commit(stalledRecord)) // F36: each is answered
+		last = pub.must(t, history, r.commit(stalledRecord)) // F36: each is answered
 		poll.Until(t, "the consumers that read", func() bool {
 			return !slices.ContainsFunc(readers, func(f *follower) bool { return f.last() < last })
 		})

@@ -49,7 +49,7 @@ func copyState(t *testing.T, from, to string) {
 
 // publishSome publishes so many messages in one life of a relay, which is
 // stopped after that, and returns the first and the last number.
-func publishSome(t *testing.T, book *ledger, dir, floor string, count int, cursors ...int64) (first, last int64, got []*follower) {
+func publishSome(t *testing.T, history *ledger, dir, floor string, count int, cursors ...int64) (first, last int64, got []*follower) {
 	t.Helper()
 	p := start(t, dir, "FIREHOSE_SEQ_FLOOR="+floor)
 	pub := newPublisher(p.Addr)
@@ -57,10 +57,10 @@ func publishSome(t *testing.T, book *ledger, dir, floor string, count int, curso
 	for _, cursor := range cursors {
 		got = append(got, follow(t, p.Addr, cursor))
 	}
-	before := book.top()
+	before := history.top()
 	r := newRepo(0)
 	for i := range count {
-		last = pub.must(t, book, r.mixed(i))
+		last = pub.must(t, history, r.mixed(i))
 		if i == 0 {
 			first = last
 		}
@@ -82,22 +82,22 @@ func TestStateReplaced(t *testing.T) {
 	for _, floor := range []string{"auto", "clock"} {
 		t.Run(floor, func(t *testing.T) {
 			dir, yesterday := t.TempDir(), t.TempDir()
-			book := newLedger()
-			_, old, _ := publishSome(t, book, dir, floor, 20)
+			history := newLedger()
+			_, old, _ := publishSome(t, history, dir, floor, 20)
 			ageMark(t, dir)
 			copyState(t, dir, yesterday)
 
-			first, morning, got := publishSome(t, book, dir, floor, 20, old, noCursor)
-			book.run(t, "case 9: cursor L of an hour ago", got[0].end(t), true, first)
-			book.run(t, "live", got[1].end(t), false, first)
+			first, morning, got := publishSome(t, history, dir, floor, 20, old, noCursor)
+			history.run(t, "case 9: cursor L of an hour ago", got[0].end(t), true, first)
+			history.run(t, "live", got[1].end(t), false, first)
 
 			testrelay.RemoveDatabase(t, database(dir))
 			copyState(t, yesterday, dir)
-			first, _, got = publishSome(t, book, dir, floor, 20, morning, morning-5, old, 0, noCursor)
+			first, _, got = publishSome(t, history, dir, floor, 20, morning, morning-5, old, 0, noCursor)
 			for _, f := range got[:4] {
-				book.run(t, "case 11: a cursor from before", f.end(t), true, first)
+				history.run(t, "case 11: a cursor from before", f.end(t), true, first)
 			}
-			book.run(t, "live", got[4].end(t), false, first)
+			history.run(t, "live", got[4].end(t), false, first)
 		})
 	}
 }
@@ -107,8 +107,8 @@ func TestStateReplaced(t *testing.T) {
 // it is outdated instead of being stopped.
 func TestStateDeleted(t *testing.T) {
 	dir := t.TempDir()
-	book := newLedger()
-	_, old, _ := publishSome(t, book, dir, "clock", 20)
+	history := newLedger()
+	_, old, _ := publishSome(t, history, dir, "clock", 20)
 	if old < 1<<40 {
 		t.Fatalf("number %d is not of a floor", old)
 	}
@@ -122,21 +122,21 @@ func TestStateDeleted(t *testing.T) {
 	f := follow(t, p.Addr, old)
 	poll.Until(t, "#info", func() bool { return f.count() > 0 })
 	again := follow(t, p.Addr, old) // the numbers are above it now
-	first := pub.must(t, book, newRepo(0).identity())
+	first := pub.must(t, history, newRepo(0).identity())
 	if first <= old {
 		t.Fatalf("FIREHOSEFAULTS-1: number %d after %d", first, old)
 	}
 	for range 20 {
-		pub.must(t, book, newRepo(0).identity())
+		pub.must(t, history, newRepo(0).identity())
 	}
 	poll.Until(t, "the frames", func() bool { return f.last() == first+20 && again.last() == first+20 })
 	p.Kill()
 	testrelay.CheckLog(t, p)
-	book.run(t, "F26: cursor of the lost state", f.end(t), true, first)
-	book.run(t, "F26: the same once more", again.end(t), true, first)
+	history.run(t, "F26: cursor of the lost state", f.end(t), true, first)
+	history.run(t, "F26: the same once more", again.end(t), true, first)
 
-	first, _, got := publishSome(t, book, dir, "auto", 3, old)
-	book.run(t, "after a kill", got[0].end(t), true, first)
+	first, _, got := publishSome(t, history, dir, "auto", 3, old)
+	history.run(t, "after a kill", got[0].end(t), true, first)
 }
 
 // TestStateTakenAway: F28: the data directory of a running relay is moved away.
@@ -144,12 +144,12 @@ func TestStateDeleted(t *testing.T) {
 // back.
 func TestStateTakenAway(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	book := newLedger()
+	history := newLedger()
 	p := start(t, dir, "FIREHOSE_SEQ_FLOOR=1", "FIREHOSE_SEQ_RESERVE=1")
 	pub := newPublisher(p.Addr)
 	defer pub.close()
 	f := follow(t, p.Addr, noCursor)
-	pub.must(t, book, newRepo(0).identity())
+	pub.must(t, history, newRepo(0).identity())
 	if err := os.Rename(dir, dir+".away"); err != nil {
 		t.Fatal(err)
 	}
@@ -167,13 +167,13 @@ func TestStateTakenAway(t *testing.T) {
 	if err := os.Rename(dir+".away", dir); err != nil {
 		t.Fatal(err)
 	}
-	last := pub.must(t, book, newRepo(0).identity())
+	last := pub.must(t, history, newRepo(0).identity())
 	poll.Until(t, "all frames", func() bool { return f.last() == last })
 	p.Kill()
-	if last = book.top(); len(f.end(t)) != int(last) {
+	if last = history.top(); len(f.end(t)) != int(last) {
 		t.Errorf("FIREHOSEFAULTS-2: %d frames up to number %d", len(f.end(t)), last)
 	}
-	publishSome(t, book, dir, "1", 3)
+	publishSome(t, history, dir, "1", 3)
 }
 
 // TestStateBroken: a state that is there and cannot be read stops the start, with

@@ -21,25 +21,25 @@ func TestYoungStateLost(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			dir, backup := t.TempDir(), t.TempDir()
-			book := newLedger()
-			publishSome(t, book, dir, tc.floor, 1)
+			history := newLedger()
+			publishSome(t, history, dir, tc.floor, 1)
 			copyState(t, dir, backup)
-			_, cursor, _ := publishSome(t, book, dir, tc.floor, 2)
+			_, cursor, _ := publishSome(t, history, dir, tc.floor, 2)
 			testrelay.RemoveDatabase(t, database(dir))
 			if tc.restore {
 				copyState(t, backup, dir)
 			}
-			first, _, got := publishSome(t, book, dir, unset, 5, cursor)
-			book.run(t, "cursor of the lost state", got[0].end(t), true, first)
+			first, _, got := publishSome(t, history, dir, unset, 5, cursor)
+			history.run(t, "cursor of the lost state", got[0].end(t), true, first)
 		})
 	}
 }
 
 // F20: cursor 0 has missed nothing in the first run, wherever the numbers start.
 func TestCursorZeroOnANewRelay(t *testing.T) {
-	dir, book := t.TempDir(), newLedger()
+	dir, history := t.TempDir(), newLedger()
 	for _, restarted := range []bool{false, true} {
-		first, _, got := publishSome(t, book, dir, "", 2, 0)
-		book.run(t, "cursor 0", got[0].end(t), restarted, first)
+		first, _, got := publishSome(t, history, dir, "", 2, 0)
+		history.run(t, "cursor 0", got[0].end(t), restarted, first)
 	}
 }

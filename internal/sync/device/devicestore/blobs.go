@@ -5,15 +5,15 @@ import "fmt"
 // BlobTable is the table whose rows are manifests of blobs (D51).
 const BlobTable = "blob"
 
-// OweBlob queues a blob's chunks for upload to every relay. Errors: ErrInvalid.
-func (s *Store) OweBlob(blob string) error {
+// QueueBlob queues a blob's chunks for upload to every relay. Errors: ErrInvalid.
+func (s *Store) QueueBlob(blob string) error {
 	if blob == "" || len(blob) > maxBlobBytes {
 		return fmt.Errorf("%w: blob id of %d bytes", ErrInvalid, len(blob))
 	}
-	return s.write(func(t *tx) error { return t.oweBlob(blob) })
+	return s.write(func(t *tx) error { return t.queueBlob(blob) })
 }
 
-func (t *tx) oweBlob(blob string) error {
+func (t *tx) queueBlob(blob string) error {
 	for i := range t.relays {
 		n, err := t.Change("INSERT OR IGNORE INTO blobs (relay, blob) VALUES (?, ?)", t.relays[i].id, blob)
 		if err != nil {
@@ -24,10 +24,10 @@ func (t *tx) oweBlob(blob string) error {
 	return nil
 }
 
-// BlobsOwed returns up to limit blobs to upload to the relay, in the order of
+// QueuedBlobs returns up to limit blobs to upload to the relay, in the order of
 // their ids and beginning behind after. A limit outside 1..MaxListCount means
 // MaxListCount.
-func (s *Store) BlobsOwed(id int64, after string, limit int) ([]string, error) {
+func (s *Store) QueuedBlobs(id int64, after string, limit int) ([]string, error) {
 	return s.texts("SELECT blob FROM blobs WHERE relay = ? AND blob > ? ORDER BY blob LIMIT ?", id, after, bounded(limit))
 }
 

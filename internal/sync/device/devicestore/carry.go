@@ -17,15 +17,15 @@ const carriable = `FROM deferred d WHERE NOT EXISTS (
 	SELECT 1 FROM rows r WHERE r.tbl = d.tbl AND r.id = d.id AND r.hlc >= d.hlc)`
 
 const (
-	insertCarried = "INSERT OR IGNORE INTO outbox (hlc, tbl, id, deleted, data, schema) SELECT hlc, tbl, id, 0, plain, 0 " + carriable
-	insertOwedAs  = "INSERT OR IGNORE INTO owed (relay, hlc, change, seed, ack, tries) "
+	insertCarried  = "INSERT OR IGNORE INTO outbox (hlc, tbl, id, deleted, data, schema) SELECT hlc, tbl, id, 0, plain, 0 " + carriable
+	insertQueuedAs = "INSERT OR IGNORE INTO owed (relay, hlc, change, seed, ack, tries) "
 )
 
 // carryTables is the part of format version 2 for deferred events that a relay
 // is owed. Version 1 kept them in owed_later until they were applied. The table
 // stays for a released process that still has the file open.
 const carryTables = insertCarried + ` AND hlc IN (SELECT hlc FROM owed_later);
-` + insertOwedAs + `SELECT relay, hlc, 0, 0, 0, 0 FROM owed_later JOIN outbox USING (hlc) WHERE schema = 0;
+` + insertQueuedAs + `SELECT relay, hlc, 0, 0, 0, 0 FROM owed_later JOIN outbox USING (hlc) WHERE schema = 0;
 DELETE FROM owed_later;
 UPDATE relays SET owed = (SELECT count(*) FROM owed o WHERE o.relay = relays.id AND ack = 0);
 UPDATE state SET outbox = (SELECT count(*) FROM outbox), unsealed = (SELECT count(*) FROM outbox WHERE envelope IS NULL);
@@ -40,8 +40,8 @@ func (t *tx) carryDeferred(l *relayState) error {
 	}
 	t.outbox += n
 	t.unsealed += n
-	n, err = t.Change(insertOwedAs+"SELECT ?, hlc, 0, 0, 0, 0 "+carriable, l.id)
-	l.owed += n
+	n, err = t.Change(insertQueuedAs+"SELECT ?, hlc, 0, 0, 0, 0 "+carriable, l.id)
+	l.unsent += n
 	return err
 }
 

@@ -115,7 +115,7 @@ func (t *tx) trustedTime(c Clocks) (now time.Time, confirmed bool, err error) {
 // versions leave the outbox.
 func (t *tx) restamp(now time.Time) (rows int, err error) {
 	limit := horizon(now)
-	if err := t.dropOwed("hlc > ? AND hlc NOT IN (SELECT hlc FROM outbox WHERE schema = 0)", limit); err != nil {
+	if err := t.dequeue("hlc > ? AND hlc NOT IN (SELECT hlc FROM outbox WHERE schema = 0)", limit); err != nil {
 		return 0, err
 	}
 	if err := t.Row("SELECT coalesce(max(hlc), '') FROM "+knownIDs+" WHERE hlc < ?", []any{limit}, &t.lastHLC); err != nil {
@@ -150,8 +150,8 @@ func (t *tx) rewrite(now time.Time, where string, args ...any) (change int64, er
 	return change, t.publish(r, &r, now)
 }
 
-// dropOwed stops owing the events that meet an SQL condition.
-func (t *tx) dropOwed(where string, args ...any) error {
+// dequeue stops owing the events that meet an SQL condition.
+func (t *tx) dequeue(where string, args ...any) error {
 	n, err := t.Change("DELETE FROM owed WHERE "+where, args...)
 	if err != nil || n == 0 {
 		return err
@@ -159,7 +159,7 @@ func (t *tx) dropOwed(where string, args ...any) error {
 	for i := range t.relays {
 		l := &t.relays[i]
 		err = errors.Join(err, t.Row("SELECT count(*) FILTER (WHERE ack = 0), count(*) FILTER (WHERE ack > 0) FROM owed WHERE relay = ?",
-			[]any{l.id}, &l.owed, &l.unseen))
+			[]any{l.id}, &l.unsent, &l.unseen))
 	}
 	return errors.Join(err, t.pruneOutbox())
 }
@@ -167,15 +167,15 @@ func (t *tx) dropOwed(where string, args ...any) error {
 // Release records that the events up to an id are about to be pushed to a relay,
 // so that CheckClock leaves them alone. It reports false if the relay is no
 // longer owed that event: another process may have restamped it.
-func (s *Store) Release(relay int64, id string) (owed bool, err error) {
+func (s *Store) Release(relay int64, id string) (queued bool, err error) {
 	err = s.write(func(t *tx) error {
-		err := t.Row("SELECT count(*) FROM owed WHERE relay = ? AND hlc = ?", []any{relay, id}, &owed)
-		if owed {
+		err := t.Row("SELECT count(*) FROM owed WHERE relay = ? AND hlc = ?", []any{relay, id}, &queued)
+		if queued {
 			t.sharedHLC = max(t.sharedHLC, id)
 		}
 		return err
 	})
-	return owed, err
+	return queued, err
 }
 
 // AheadUntil returns the time of the device's HLC if the last CheckClock found

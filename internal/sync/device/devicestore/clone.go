@@ -46,7 +46,7 @@ func (t *tx) reissueAfter(h synccrypt.HLC, e *Event) error {
 	if _, err := t.apply(e, 0); err != nil {
 		return err
 	}
-	return t.oweAll(insertOwed, e.ID, t.lastChange, true)
+	return t.queueForAll(insertQueued, e.ID, t.lastChange, true)
 }
 
 const selectDisplaced = `SELECT r.tbl, r.id, r.deleted, r.data, r.schema FROM owed o
@@ -56,8 +56,8 @@ const selectDisplaced = `SELECT r.tbl, r.id, r.deleted, r.data, r.schema FROM ow
 // displacedBy returns the locally written row that the relay is owed under the
 // event's id, or nil if there is none or the event is that row.
 func (in *pageTx) displacedBy(e *Event, ours bool) (*Event, error) {
-	owed, found := in.owed[e.ID]
-	if !found || (owed.seed && !ours) || e.Defer == Unknown {
+	queued, found := in.queued[e.ID]
+	if !found || (queued.seed && !ours) || e.Defer == Unknown {
 		return nil, nil
 	}
 	var r Event

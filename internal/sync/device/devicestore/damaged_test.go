@@ -69,7 +69,7 @@ func TestDeferredEventIsNotAwaitedTwice(t *testing.T) {
 		ack(t, s, a, e.ID)
 		drain(t, s, a)
 	}
-	if r := relay(t, s, a); r.Missing+r.Owed+r.Unseen != 0 {
+	if r := relay(t, s, a); r.Missing+r.Unsent+r.Unseen != 0 {
 		t.Errorf("%+v", r)
 	}
 }

@@ -91,7 +91,7 @@ func (t *tx) missing(l *relayState, mark int64, o Options) (n, again, withheld i
 	for _, e := range list {
 		if e.current && e.tries < MaxTries {
 			again++
-			l.owed++
+			l.unsent++
 			l.unseen--
 			err = t.Exec("UPDATE owed SET ack = 0, tries = tries + 1 WHERE relay = ? AND hlc = ?", l.id, e.hlc)
 		} else {

@@ -35,7 +35,7 @@ func TestEndDrain(t *testing.T) {
 		if again, withheld := drain(t, s, a); again != 1 || withheld != 0 {
 			t.Fatalf("try %d: %d again, %d withheld", try, again, withheld)
 		}
-		if got := must(s.Owed(a, Selection{}, 0, 1<<20))(t); len(got) != 1 || got[0].ID != x || string(got[0].Envelope) != "sealed "+x+" 1" {
+		if got := must(s.Unsent(a, Selection{}, 0, 1<<20))(t); len(got) != 1 || got[0].ID != x || string(got[0].Envelope) != "sealed "+x+" 1" {
 			t.Fatalf("try %d: %+v", try, got)
 		}
 		s = reopen(t, s)
@@ -48,10 +48,10 @@ func TestEndDrain(t *testing.T) {
 	if c := must(s.Refusals())(t); len(c) != 1 || c[0] != want {
 		t.Errorf("%+v", c)
 	}
-	if ra, rb := relay(t, s, a), relay(t, s, b); ra.Owed != 0 || ra.Unseen != 0 || rb.Owed != 2 {
+	if ra, rb := relay(t, s, a), relay(t, s, b); ra.Unsent != 0 || ra.Unseen != 0 || rb.Unsent != 2 {
 		t.Errorf("%+v, %+v", ra, rb)
 	}
-	if got := owedIDs(t, s, b); !slices.Equal(got, []string{x, y}) {
+	if got := unsentIDs(t, s, b); !slices.Equal(got, []string{x, y}) {
 		t.Errorf("the other relay is owed %v", got)
 	}
 }
@@ -69,7 +69,7 @@ func TestEndDrainMark(t *testing.T) {
 	if again != 1 || withheld != 0 || err != nil {
 		t.Fatal(again, withheld, err)
 	}
-	if got := owedIDs(t, s, a); !slices.Equal(got, []string{x}) {
+	if got := unsentIDs(t, s, a); !slices.Equal(got, []string{x}) {
 		t.Errorf("%v", got)
 	}
 	ack(t, s, a, x) // a later number than the mark: of another process
@@ -105,7 +105,7 @@ func TestEndDrainSuperseded(t *testing.T) {
 	if again, withheld := drain(t, s, a); again != 0 || withheld != 0 {
 		t.Errorf("%d again, %d withheld", again, withheld)
 	}
-	if got := owedIDs(t, s, a); !slices.Equal(got, []string{x2}) || must(s.Stats())(t).Outbox != 1 {
+	if got := unsentIDs(t, s, a); !slices.Equal(got, []string{x2}) || must(s.Stats())(t).Outbox != 1 {
 		t.Errorf("%v", got)
 	}
 }
@@ -121,14 +121,14 @@ func TestEndDrainMany(t *testing.T) {
 	must(s.Write(noon, edits[:n/2]...))(t)
 	a := addRelay(t, s, "http://a")
 	must(s.Write(noon, edits[n/2:]...))(t)
-	ack(t, s, a, owedIDs(t, s, a)...)
-	if r := relay(t, s, a); r.Owed != 0 || r.Unseen != n {
+	ack(t, s, a, unsentIDs(t, s, a)...)
+	if r := relay(t, s, a); r.Unsent != 0 || r.Unseen != n {
 		t.Fatalf("%+v", r)
 	}
 	if again, withheld := drain(t, s, a); again != n || withheld != 0 {
 		t.Errorf("%d again, %d withheld", again, withheld)
 	}
-	if got := len(owedIDs(t, s, a)); got != n {
+	if got := len(unsentIDs(t, s, a)); got != n {
 		t.Errorf("owed %d", got)
 	}
 }
@@ -160,27 +160,27 @@ func TestForget(t *testing.T) {
 	}
 	r := relay(t, s, a)
 	if r.Generation != 2 || r.Cursor != "" || r.Account != "" || r.Acked || r.Reseeds != 1 || !r.Reseeding ||
-		!r.ReseededAt.Equal(at) || r.Owed != 4 || r.Unseen != 0 {
+		!r.ReseededAt.Equal(at) || r.Unsent != 4 || r.Unseen != 0 {
 		t.Errorf("%+v", r)
 	}
 	// x is in the outbox for b's sake; gone is not current, and was written.
 	want := []string{x, gone, goneToo, pulled}
-	got := must(s.Owed(a, Selection{}, 0, 1<<20))(t)
+	got := must(s.Unsent(a, Selection{}, 0, 1<<20))(t)
 	for i, p := range got {
 		if len(got) != len(want) || p.ID != want[i] || (p.Envelope != nil) != (i < 3) {
 			t.Fatalf("%+v, want %v", got, want)
 		}
 	}
 	wantErr(t, "late", s.Acknowledge(a, 1, want), nil)
-	if r := relay(t, s, a); r.Owed != 4 || r.Acked {
+	if r := relay(t, s, a); r.Unsent != 4 || r.Acked {
 		t.Errorf("late acknowledgements count: %+v", r)
 	}
 	ack(t, s, a, want...)
-	if r := relay(t, s, a); r.Owed != 0 || r.Unseen != 4 || r.Reseeding || !r.Acked {
+	if r := relay(t, s, a); r.Unsent != 0 || r.Unseen != 4 || r.Reseeding || !r.Acked {
 		t.Errorf("%+v", r)
 	}
 	back(t, s, a, want...)
-	if ra, rb := relay(t, s, a), relay(t, s, b); ra.Unseen != 0 || rb.Owed != 3 {
+	if ra, rb := relay(t, s, a), relay(t, s, b); ra.Unseen != 0 || rb.Unsent != 3 {
 		t.Errorf("%+v, %+v", ra, rb)
 	}
 	_, err := s.Forget(99, 1, noon)
@@ -204,14 +204,14 @@ func TestRekey(t *testing.T) {
 	put(t, s, "old", "")
 	a, b := addRelay(t, s, "http://a"), addRelay(t, s, "http://b")
 	for _, id := range []int64{a, b} {
-		back(t, s, id, owedIDs(t, s, id)...)
+		back(t, s, id, unsentIDs(t, s, id)...)
 	}
 	must(s.Purge(noon.Add(time.Hour), 0, func(k Key) string { return k.ID }))(t)
 	x, y := put(t, s, "x", "1").HLC, put(t, s, "y", "1").HLC
 	ack(t, s, a, x)
 	pull(t, s, a, deferredAt(0, 2, "z", Unknown), upsert(hlcAt(time.Second, 0, "dev-b"), "p", "2"))
 	wantErr(t, "closed", s.SetClosed(a, "owner-1", true), nil)
-	wantErr(t, "lane", s.SetLane(a, true, Lane{noon, "410", 1}), nil)
+	wantErr(t, "lane", s.SetBackoff(a, true, Backoff{noon, "410", 1}), nil)
 	clock, before := must(s.state())(t).lastHLC, must(s.Stats())(t)
 	wantErr(t, "rekey", s.Rekey("owner-1", "owner-2"), nil)
 	verify(t, s)
@@ -232,10 +232,10 @@ func TestRekey(t *testing.T) {
 	}
 	for _, id := range []int64{a, b} {
 		r := relay(t, s, id)
-		if r.Generation != 2 || r.Cursor != "" || r.Closed || r.Push != (Lane{}) || r.Owed != 5 || r.Unseen != 0 {
+		if r.Generation != 2 || r.Cursor != "" || r.Closed || r.Push != (Backoff{}) || r.Unsent != 5 || r.Unseen != 0 {
 			t.Errorf("%+v", r)
 		}
-		if got := owedIDs(t, s, id); !slices.Contains(got, x) || !slices.Contains(got, y) {
+		if got := unsentIDs(t, s, id); !slices.Contains(got, x) || !slices.Contains(got, y) {
 			t.Errorf("%v", got)
 		}
 		if got := must(s.OldOwners(id))(t); !slices.Equal(got, []string{"owner-1"}) {
@@ -247,7 +247,7 @@ func TestRekey(t *testing.T) {
 		t.Errorf("%d, %v", n, err)
 	}
 	for _, id := range []int64{a, b} {
-		if got := owedIDs(t, s, id); len(got) != 5 || !slices.Contains(got, hlcAt(0, 0, "dev-b")) {
+		if got := unsentIDs(t, s, id); len(got) != 5 || !slices.Contains(got, hlcAt(0, 0, "dev-b")) {
 			t.Errorf("of the deferred: %v", got)
 		}
 	}

@@ -42,12 +42,12 @@ func (t *tx) forget(l *relayState) error {
 	l.generation++
 	l.cursor = ""
 	l.acked = false
-	l.owed = left
+	l.unsent = left
 	l.unseen = 0
 	if err := t.seedRelay(l); err != nil {
 		return err
 	}
-	l.reseeding = l.owed > 0
+	l.reseeding = l.unsent > 0
 	return nil
 }
 

@@ -76,7 +76,7 @@ func (t *tx) noteOutcome(winner *Row, loser []byte) error {
 	if winner.Deleted {
 		return nil
 	}
-	return t.oweBlob(winner.ID)
+	return t.queueBlob(winner.ID)
 }
 
 // Discard queues the chunks of m for deletion. It reads only m's owner, id and

@@ -131,18 +131,18 @@ func (k *killed) examine(t *testing.T, path string) {
 			t.Fatalf("row %s: %+v (%s), want %q", row, got, got.Data, k.written[id])
 		}
 	}
-	var owed map[string]bool
+	var queued map[string]bool
 	for _, r := range must(s.Relays())(t) {
 		if r.URL != "http://b" {
 			continue
 		}
-		owed = make(map[string]bool, r.Owed) // b has acknowledged nothing
-		for _, id := range owedIDs(t, s, r.ID) {
-			owed[id] = true
+		queued = make(map[string]bool, r.Unsent) // b has acknowledged nothing
+		for _, id := range unsentIDs(t, s, r.ID) {
+			queued[id] = true
 		}
 	}
 	for id := range k.written {
-		if !owed[id] && len(owed) < MaxPageEvents {
+		if !queued[id] && len(queued) < MaxPageEvents {
 			t.Fatalf("%s is not owed", id)
 		}
 	}
@@ -177,15 +177,15 @@ func killChild(path string) {
 		}
 		_, err = s.Seal("owner-1", 100, func(r Row) ([]byte, error) { return fmt.Appendf(nil, "%s %s", r.Key.ID, r.Data), nil })
 		check(err)
-		owed, err := s.Owed(a.ID, Selection{}, 10, 1<<20)
+		queued, err := s.Unsent(a.ID, Selection{}, 10, 1<<20)
 		check(err)
 		var ids []string
-		for _, p := range owed {
+		for _, p := range queued {
 			fmt.Println("pushed", p.ID, string(p.Envelope))
 			ids = append(ids, p.ID)
 		}
 		check(s.Acknowledge(a.ID, a.Generation, ids))
-		acked = append(acked, owed...)
+		acked = append(acked, queued...)
 		if n%9 != 0 {
 			continue
 		}

@@ -123,13 +123,13 @@ func (c *trial) addOrRemove() {
 	r := must(c.store().AddRelay(url))(c.t)
 	c.urls[r.ID] = url
 	c.m.relays[r.ID] = &modelRelay{
-		generation: 1, owed: map[string]*modelOwed{}, streams: map[string]bool{},
+		generation: 1, queued: map[string]*modelEntry{}, streams: map[string]bool{},
 	}
 	c.m.seed(c.m.relays[r.ID])
 }
 
 func (c *trial) push(id int64) {
-	list := must(c.store().Owed(id, Selection{}, 1+c.r.IntN(4), 1<<20))(c.t)
+	list := must(c.store().Unsent(id, Selection{}, 1+c.r.IntN(4), 1<<20))(c.t)
 	r, ids := c.m.relays[id], []string(nil)
 	for _, p := range list {
 		ids = append(ids, p.ID)
@@ -141,8 +141,8 @@ func (c *trial) push(id int64) {
 	}
 	r.acks++
 	for _, hlc := range ids {
-		r.owed[hlc].ack = r.acks
-		if r.owed[hlc].tries == resend {
+		r.queued[hlc].ack = r.acks
+		if r.queued[hlc].tries == resend {
 			c.m.settle(r, hlc)
 		}
 	}
@@ -155,7 +155,7 @@ func (c *trial) event(r *modelRelay) Event {
 	case n < 2 && len(c.made) > 0:
 		return c.made[c.r.IntN(len(c.made))]
 	case n < 4:
-		for _, hlc := range slices.Sorted(maps.Keys(r.owed)) {
+		for _, hlc := range slices.Sorted(maps.Keys(r.queued)) {
 			if row, written := c.m.outbox[hlc]; written && row.plain == "" && c.r.IntN(3) > 0 {
 				return Event{ID: hlc, Key: Key{"t", row.id}, Deleted: row.data == "", Data: bytesOf(row.data)}
 			}
@@ -246,7 +246,7 @@ func (c *trial) take(id int64, p Page) {
 	m, r := &c.m, c.m.relays[id]
 	lowest := c.lowest()
 	for _, e := range p.Events {
-		if r.owed[e.ID] != nil {
+		if r.queued[e.ID] != nil {
 			m.settle(r, e.ID)
 		}
 		if m.seen[e.ID] {
@@ -288,8 +288,8 @@ func (c *trial) drain(id int64) {
 	}
 	again, withheld, err := s.EndDrain(id, r.generation, mark)
 	wantErr(c.t, "drain", err, nil)
-	for _, hlc := range slices.Collect(maps.Keys(r.owed)) {
-		o := r.owed[hlc]
+	for _, hlc := range slices.Collect(maps.Keys(r.queued)) {
+		o := r.queued[hlc]
 		switch {
 		case o.ack == 0 || o.ack > mark:
 			continue
@@ -357,7 +357,7 @@ func (c *trial) purge(id int64) {
 	for rowID, row := range maps.Clone(c.m.rows) {
 		waits := slices.ContainsFunc(slices.Collect(maps.Values(c.m.outbox)), func(o modelRow) bool { return o.id == rowID })
 		for _, r := range c.m.relays {
-			waits = waits || r.owed[row.hlc] != nil
+			waits = waits || r.queued[row.hlc] != nil
 		}
 		for _, d := range c.m.deferred {
 			waits = waits || d.id == rowID
@@ -405,8 +405,8 @@ func (c *trial) compare() {
 	for id, r := range c.m.relays {
 		var want []string
 		unseen := 0
-		for _, hlc := range slices.Sorted(maps.Keys(r.owed)) {
-			if r.owed[hlc].ack > 0 {
+		for _, hlc := range slices.Sorted(maps.Keys(r.queued)) {
+			if r.queued[hlc].ack > 0 {
 				unseen++
 				continue
 			}
@@ -419,7 +419,7 @@ func (c *trial) compare() {
 			want = append(want, fmt.Sprint(hlc, row.id, row.data))
 		}
 		var got []string
-		for _, p := range must(s.Owed(id, Selection{}, 0, 1<<40))(c.t) {
+		for _, p := range must(s.Unsent(id, Selection{}, 0, 1<<40))(c.t) {
 			data := string(p.Data)
 			if p.Envelope != nil {
 				data = strings.TrimPrefix(string(p.Envelope), "sealed "+p.ID+" ")

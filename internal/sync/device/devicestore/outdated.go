@@ -23,5 +23,5 @@ func (s *Store) DropOutdated(relay int64, by ReplacedBy) (bool, error) {
 	if err != nil || len(some) == 0 {
 		return false, err
 	}
-	return true, s.write(func(t *tx) error { return t.dropOwed(isOutdated, relay, bool(by)) })
+	return true, s.write(func(t *tx) error { return t.dequeue(isOutdated, relay, bool(by)) })
 }

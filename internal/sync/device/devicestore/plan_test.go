@@ -17,7 +17,7 @@ func TestPlans(t *testing.T) {
 		"SCAN 64 CONSTANT ROWS", "SCAN k", "SCAN CONSTANT ROW", "SCAN r USING COVERING INDEX sqlite_autoindex_relays_1",
 	}
 	for _, query := range []string{
-		selectRow, updateRow, selectSeen, selectOwed, selectKeys, deleteEvent,
+		selectRow, updateRow, selectSeen, selectQueued, selectKeys, deleteEvent,
 		selectPending, selectOutdated, selectUnsealed, selectMissing, selectPurgeable, selectDisplaced, selectDeferredSchema, selectNewRetraction,
 		"SELECT relay, hlc, ack FROM owed WHERE change = ? AND seed = 1",
 		"UPDATE owed SET ack = ? WHERE relay = ? AND hlc = ? AND ack = 0",

@@ -12,10 +12,10 @@ import (
 const lookupBatch = 64
 
 var (
-	selectSeen = "SELECT hlc FROM seen WHERE hlc IN (?" + strings.Repeat(", ?", lookupBatch-1) + ")"
-	insertSeen = "INSERT OR IGNORE INTO seen (hlc) VALUES (?)" + strings.Repeat(", (?)", lookupBatch-1)
-	selectOwed = "SELECT hlc, seed, ack FROM owed WHERE relay = ? AND hlc IN (?" + strings.Repeat(", ?", lookupBatch-1) + ")"
-	selectKeys = "WITH k (tbl, id) AS (VALUES (?, ?)" + strings.Repeat(", (?, ?)", lookupBatch-1) + ") " +
+	selectSeen   = "SELECT hlc FROM seen WHERE hlc IN (?" + strings.Repeat(", ?", lookupBatch-1) + ")"
+	insertSeen   = "INSERT OR IGNORE INTO seen (hlc) VALUES (?)" + strings.Repeat(", (?)", lookupBatch-1)
+	selectQueued = "SELECT hlc, seed, ack FROM owed WHERE relay = ? AND hlc IN (?" + strings.Repeat(", ?", lookupBatch-1) + ")"
+	selectKeys   = "WITH k (tbl, id) AS (VALUES (?, ?)" + strings.Repeat(", (?, ?)", lookupBatch-1) + ") " +
 		"SELECT r.tbl, r.id, r.change, r.hlc, r.deleted FROM k CROSS JOIN rows r ON r.tbl = k.tbl AND r.id = k.id"
 )
 
@@ -25,7 +25,7 @@ var (
 func (in *pageTx) prefetch(events []Event) error {
 	in.had = make(map[string]bool, len(events))
 	in.known = make(map[Key]Row, len(events))
-	in.owed = make(map[string]entry)
+	in.queued = make(map[string]entry)
 	for part := range slices.Chunk(events, lookupBatch) {
 		ids, keys := append(make([]any, 0, lookupBatch+1), in.relay.id), make([]any, 0, 2*lookupBatch)
 		for i := range lookupBatch {
@@ -35,7 +35,7 @@ func (in *pageTx) prefetch(events []Event) error {
 				in.known[e.Key] = Row{Key: e.Key}
 			}
 		}
-		if err := in.prefetchOwed(ids); err != nil {
+		if err := in.prefetchQueued(ids); err != nil {
 			return err
 		}
 		err := in.Rows(selectSeen, ids[1:], func(r *sql.Rows) error {
@@ -60,15 +60,15 @@ func (in *pageTx) prefetch(events []Event) error {
 	return nil
 }
 
-// prefetchOwed reads owed entries. args is the relay followed by event ids.
-func (in *pageTx) prefetchOwed(args []any) error {
-	if in.relay.owed+in.relay.unseen == 0 {
+// prefetchQueued reads owed entries. args is the relay followed by event ids.
+func (in *pageTx) prefetchQueued(args []any) error {
+	if in.relay.unsent+in.relay.unseen == 0 {
 		return nil
 	}
-	return in.Rows(selectOwed, args, func(r *sql.Rows) error {
+	return in.Rows(selectQueued, args, func(r *sql.Rows) error {
 		e := entry{relay: in.relay.id}
 		err := r.Scan(&e.hlc, &e.seed, &e.ack)
-		in.owed[e.hlc] = e
+		in.queued[e.hlc] = e
 		return err
 	})
 }

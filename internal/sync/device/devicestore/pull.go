@@ -136,7 +136,7 @@ type pageTx struct {
 	lowest  string           // lowest id of a full seen set; lower ids would be trimmed
 	had     map[string]bool  // ids of the page that are in the seen set, or will be
 	fresh   []string         // ids to add to the seen set
-	owed    map[string]entry // the relay's owed entries for this page's events
+	queued  map[string]entry // the relay's owed entries for this page's events
 }
 
 // floor loads the state that the page's events are checked against.
@@ -159,8 +159,8 @@ func (in *pageTx) take(e *Event) error {
 	if err := in.detectClone(e); err != nil {
 		return err
 	}
-	if owed, found := in.owed[e.ID]; found {
-		if err := in.settle(owed); err != nil { // the relay has it (DEVICESTORE-5)
+	if queued, found := in.queued[e.ID]; found {
+		if err := in.settle(queued); err != nil { // the relay has it (DEVICESTORE-5)
 			return err
 		}
 	}

@@ -48,7 +48,7 @@ func TestPulledAgainstLocal(t *testing.T) {
 	newer := hlcAt(time.Second, 0, "dev-b")
 	pull(t, s, id, upsert(newer, "x", "newer"))
 	wantRow(t, s, "x", "newer")
-	if got := owedIDs(t, s, id); len(got) != 1 || got[0] != local {
+	if got := unsentIDs(t, s, id); len(got) != 1 || got[0] != local {
 		t.Errorf("%v: an event that was written is kept until the relay has it", got)
 	}
 	if r := put(t, s, "x", "again"); r.HLC <= newer {

@@ -28,7 +28,7 @@ func (t *tx) settle(e entry) error {
 		return err
 	}
 	if e.ack == 0 {
-		l.owed--
+		l.unsent--
 	} else {
 		l.unseen--
 	}
@@ -193,7 +193,7 @@ type Selection struct {
 // maxCount events and maxBytes of envelopes, but always the first event. A
 // maxCount outside 1..MaxPageEvents means MaxPageEvents. The sizes of unsealed
 // events are estimated.
-func (s *Store) Owed(id int64, from Selection, maxCount int, maxBytes int64) (owed []Pending, err error) {
+func (s *Store) Unsent(id int64, from Selection, maxCount int, maxBytes int64) (queued []Pending, err error) {
 	if maxCount < 1 || maxCount > MaxPageEvents {
 		maxCount = MaxPageEvents
 	}
@@ -208,17 +208,17 @@ func (s *Store) Owed(id int64, from Selection, maxCount int, maxBytes int64) (ow
 				return err
 			}
 			size += p.bytes()
-			if size > maxBytes && len(owed) > 0 {
+			if size > maxBytes && len(queued) > 0 {
 				return errEnough
 			}
-			owed = append(owed, p)
+			queued = append(queued, p)
 			return nil
 		})
 	})
 	if err != nil {
 		return nil, err
 	}
-	return owed, nil
+	return queued, nil
 }
 
 // Acknowledge records that the relay has stored events (D31). They are kept
@@ -244,9 +244,9 @@ func (s *Store) Acknowledge(id, generation int64, ids []string) error {
 			if err != nil {
 				return err
 			}
-			l.owed -= n
+			l.unsent -= n
 			l.unseen += n
 		}
-		return t.dropOwed("relay = ? AND ack = ? AND tries = ?", id, l.acks, resend)
+		return t.dequeue("relay = ? AND ack = ? AND tries = ?", id, l.acks, resend)
 	})
 }

@@ -48,7 +48,7 @@ func TestSeal(t *testing.T) {
 		t.Fatalf("%d, %v", n, err)
 	}
 	verify(t, s)
-	for i, p := range must(s.Owed(id, Selection{}, 0, 1<<20))(t) {
+	for i, p := range must(s.Unsent(id, Selection{}, 0, 1<<20))(t) {
 		want := "sealed " + hlcs[i] + " {}"
 		if i == 4 {
 			want = "late " + hlcs[i]
@@ -107,7 +107,7 @@ func TestDelivery(t *testing.T) {
 		w.do()
 		verify(t, s)
 		join := func(id int64) (all string) {
-			for _, hlc := range owedIDs(t, s, id) {
+			for _, hlc := range unsentIDs(t, s, id) {
 				all += hlc
 			}
 			return all
@@ -129,7 +129,7 @@ func TestGivenBackUnacknowledged(t *testing.T) {
 	a := addRelay(t, s, "http://a")
 	x := put(t, s, "x", "1").HLC
 	back(t, s, a, x)
-	if r, st := relay(t, s, a), must(s.Stats())(t); r.Owed != 0 || st.Outbox != 0 || st.Unsealed != 0 {
+	if r, st := relay(t, s, a), must(s.Stats())(t); r.Unsent != 0 || st.Outbox != 0 || st.Unsealed != 0 {
 		t.Errorf("%+v, %+v", r, st)
 	}
 }
@@ -148,7 +148,7 @@ func TestAddRelay(t *testing.T) {
 	b := addRelay(t, s, "http://b")
 	verify(t, s)
 	for _, id := range []int64{a, b} {
-		got := must(s.Owed(id, Selection{}, 0, 1<<20))(t)
+		got := must(s.Unsent(id, Selection{}, 0, 1<<20))(t)
 		if len(got) != 4 || got[0].ID != x || string(got[0].Data) != "1" || got[0].Envelope != nil ||
 			got[2].ID != gone || !got[2].Deleted || got[3].ID != out || string(got[3].Envelope) != "sealed "+out+" o" {
 			t.Errorf("relay %d: %+v", id, got)
@@ -156,7 +156,7 @@ func TestAddRelay(t *testing.T) {
 	}
 	y2 := put(t, s, "y", "2").HLC
 	for _, id := range []int64{a, b} {
-		if got := owedIDs(t, s, id); slices.Contains(got, y) || !slices.Contains(got, y2) || len(got) != 4 {
+		if got := unsentIDs(t, s, id); slices.Contains(got, y) || !slices.Contains(got, y2) || len(got) != 4 {
 			t.Errorf("relay %d is owed %v", id, got)
 		}
 	}
@@ -169,17 +169,17 @@ func TestSeedFollowsItsRow(t *testing.T) {
 	s := fresh(t)
 	put(t, s, "x", "1")
 	a, b, c := addRelay(t, s, "http://a"), addRelay(t, s, "http://b"), addRelay(t, s, "http://c")
-	ack(t, s, c, owedIDs(t, s, c)...)
+	ack(t, s, c, unsentIDs(t, s, c)...)
 	newer := hlcAt(time.Second, 0, "dev-b")
 	pull(t, s, a, upsert(newer, "x", "2"))
 	for id, want := range map[int64]string{a: "", b: newer, c: newer} {
-		got := must(s.Owed(id, Selection{}, 0, 1<<20))(t)
+		got := must(s.Unsent(id, Selection{}, 0, 1<<20))(t)
 		if want == "" && len(got) != 0 || want != "" && (len(got) != 1 || got[0].ID != want || string(got[0].Data) != "2") {
 			t.Errorf("relay %d is owed %+v, want %s", id, got, want)
 		}
 	}
 	pull(t, s, b, upsert(newer, "x", "2"))
-	if r := relay(t, s, b); r.Owed != 0 {
+	if r := relay(t, s, b); r.Unsent != 0 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -199,10 +199,10 @@ func TestRelays(t *testing.T) {
 	wantErr(t, "too many", err, ErrTooMany)
 	wantErr(t, "remove none", s.RemoveRelay("http://more"), ErrNoRelay)
 	own := put(t, s, "y", "1").HLC
-	wantErr(t, "blob", s.OweBlob("blob"), nil)
+	wantErr(t, "blob", s.QueueBlob("blob"), nil)
 	list := must(s.Relays())(t)
 	for i, r := range list {
-		if r.URL != fmt.Sprint("http://", i) || r.Owed != 2 || r.Blobs != 1 || r.Generation != 1 {
+		if r.URL != fmt.Sprint("http://", i) || r.Unsent != 2 || r.Blobs != 1 || r.Generation != 1 {
 			t.Errorf("%+v", r)
 		}
 	}
@@ -215,12 +215,12 @@ func TestRelays(t *testing.T) {
 		verify(t, s)
 		_, err := s.Relay(r.ID)
 		wantErr(t, "relay", err, ErrNoRelay)
-		_, err = s.Owed(r.ID, Selection{}, 1, 1)
+		_, err = s.Unsent(r.ID, Selection{}, 1, 1)
 		wantErr(t, "owed", err, ErrNoRelay)
 		_, err = s.ApplyPage(r.ID, Page{Generation: 1, Next: "x"}, noon)
 		wantErr(t, "page", err, ErrNoRelay)
 		wantErr(t, "acknowledge", s.Acknowledge(r.ID, 1, []string{own}), ErrNoRelay)
-		wantErr(t, "lane", s.SetLane(r.ID, true, Lane{}), ErrNoRelay)
+		wantErr(t, "lane", s.SetBackoff(r.ID, true, Backoff{}), ErrNoRelay)
 		wantErr(t, "refuse", s.Refuse(r.ID), ErrNoRelay)
 		wantErr(t, "delivered", s.BlobDelivered(r.ID, "blob"), ErrNoRelay)
 	}
@@ -237,21 +237,21 @@ func TestRelaySettings(t *testing.T) {
 	s := fresh(t)
 	id := addRelay(t, s, "http://a")
 	owner := must(s.Owner())(t)
-	push := Lane{noon.Add(5 * time.Minute), "413 quota_exceeded", 3}
-	pullLane := Lane{noon.Add(time.Second), "connection refused", 1}
-	wantErr(t, "set", errors.Join(s.SetLane(id, true, push), s.SetLane(id, false, pullLane),
+	push := Backoff{noon.Add(5 * time.Minute), "413 quota_exceeded", 3}
+	pullBackoff := Backoff{noon.Add(time.Second), "connection refused", 1}
+	wantErr(t, "set", errors.Join(s.SetBackoff(id, true, push), s.SetBackoff(id, false, pullBackoff),
 		s.SetAccount(id, owner, "2026-01-01T00:00:00Z", 7, 9), s.SetClosed(id, owner, true), s.SetSynced(id, noon)), nil)
 	r := relay(t, reopen(t, s), id)
-	if r.Push != push || r.Pull != pullLane || r.Account != "2026-01-01T00:00:00Z" || r.UsedBytes != 7 ||
+	if r.Push != push || r.Pull != pullBackoff || r.Account != "2026-01-01T00:00:00Z" || r.UsedBytes != 7 ||
 		r.QuotaBytes != 9 || !r.Closed || !r.SyncedAt.Equal(noon) || !r.ReseededAt.IsZero() {
 		t.Errorf("%+v", r)
 	}
-	wantErr(t, "free", s.SetLane(id, true, Lane{}), nil)
-	if r := relay(t, s, id); r.Push != (Lane{}) || r.Pull != pullLane {
+	wantErr(t, "free", s.SetBackoff(id, true, Backoff{}), nil)
+	if r := relay(t, s, id); r.Push != (Backoff{}) || r.Pull != pullBackoff {
 		t.Errorf("%+v", r)
 	}
 	long := string(make([]byte, maxReasonBytes+1))
-	wantErr(t, "long reason", s.SetLane(id, true, Lane{Reason: long}), ErrInvalid)
+	wantErr(t, "long reason", s.SetBackoff(id, true, Backoff{Reason: long}), ErrInvalid)
 	wantErr(t, "long account", s.SetAccount(id, owner, long, 0, 0), ErrInvalid)
 	wantErr(t, "negative", s.SetAccount(id, owner, "", -1, 0), ErrInvalid)
 	wantErr(t, "many ids", s.Acknowledge(id, 1, make([]string, MaxPageEvents+1)), ErrInvalid)
@@ -262,16 +262,16 @@ func TestRelaySettings(t *testing.T) {
 func TestBlobs(t *testing.T) {
 	s := fresh(t)
 	a := addRelay(t, s, "http://a")
-	wantErr(t, "no id", s.OweBlob(""), ErrInvalid)
+	wantErr(t, "no id", s.QueueBlob(""), ErrInvalid)
 	for _, id := range []string{"one", "two", "gone"} {
 		must(s.Write(noon, Edit{Key: Key{BlobTable, id}, Data: []byte("{}")}))(t)
-		wantErr(t, "owe", errors.Join(s.OweBlob(id), s.OweBlob(id)), nil)
+		wantErr(t, "owe", errors.Join(s.QueueBlob(id), s.QueueBlob(id)), nil)
 	}
 	must(s.Write(noon, Edit{Key: Key{BlobTable, "gone"}, Data: nil}))(t)
 	f := func(what string, id int64, want ...string) {
 		t.Helper()
 		verify(t, s)
-		if got := must(s.BlobsOwed(id, "", 0))(t); !slices.Equal(got, want) || relay(t, s, id).Blobs != int64(len(want)) {
+		if got := must(s.QueuedBlobs(id, "", 0))(t); !slices.Equal(got, want) || relay(t, s, id).Blobs != int64(len(want)) {
 			t.Errorf("%s: %v, want %v", what, got, want)
 		}
 	}
@@ -283,7 +283,7 @@ func TestBlobs(t *testing.T) {
 		t.Fatal(ok, err)
 	}
 	f("forgotten", a, "one", "two")
-	if got := must(s.BlobsOwed(a, "", 1))(t); len(got) != 1 {
+	if got := must(s.QueuedBlobs(a, "", 1))(t); len(got) != 1 {
 		t.Errorf("limit: %v", got)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // Lane is the back-off of pushes to or pulls from a relay (D34). The zero value
 // means no back-off.
-type Lane struct {
+type Backoff struct {
 	Until  time.Time
 	Reason string // at most 512 bytes
 	Fails  int    // consecutive failures
@@ -25,7 +25,7 @@ type Relay struct {
 	Generation int64  // rises when the relay is forgotten
 	Account    string // createdAt of the account at the relay, "" unknown
 	Acked      bool   // it acknowledged something since it was forgotten
-	Push, Pull Lane
+	Push, Pull Backoff
 	SyncedAt   time.Time
 	ReseededAt time.Time
 	Reseeds    int
@@ -33,7 +33,7 @@ type Relay struct {
 	UsedBytes  int64
 	QuotaBytes int64
 	Closed     bool  // it answered 410
-	Owed       int64 // events to push
+	Unsent     int64 // events to push
 	Unseen     int64 // events acknowledged but not yet pulled (DEVICESTORE-5)
 	Blobs      int64 // blobs to deliver
 	Missing    int64 // missing events, including those of no relay (D41)
@@ -53,7 +53,7 @@ const (
 func scanRelay(r *sql.Rows) (Relay, error) {
 	var v Relay
 	var push, pull, synced, reseeded int64
-	err := r.Scan(&v.ID, &v.URL, &v.Cursor, &v.Generation, &v.Account, &v.Acked, &v.Owed, &v.Unseen, &v.Blobs,
+	err := r.Scan(&v.ID, &v.URL, &v.Cursor, &v.Generation, &v.Account, &v.Acked, &v.Unsent, &v.Unseen, &v.Blobs,
 		&push, &v.Push.Reason, &v.Push.Fails, &pull, &v.Pull.Reason, &v.Pull.Fails, &synced, &reseeded,
 		&v.Reseeds, &v.Reseeding, &v.UsedBytes, &v.QuotaBytes, &v.Closed, &v.Missing)
 	v.Push.Until, v.Pull.Until = fromMillis(push), fromMillis(pull)
@@ -148,7 +148,7 @@ func (t *tx) seedRelay(l *relayState) error {
 	if err != nil {
 		return err
 	}
-	l.owed += n
+	l.unsent += n
 	if t.deferred > 0 {
 		if err := t.carryDeferred(l); err != nil {
 			return err
@@ -217,9 +217,9 @@ func (s *Store) set(id int64, columns string, args ...any) error {
 	})
 }
 
-// SetLane stores the back-off of pushes or of pulls (D34). Errors: ErrNoRelay,
+// SetBackoff stores the back-off of pushes or of pulls (D34). Errors: ErrNoRelay,
 // ErrInvalid.
-func (s *Store) SetLane(id int64, push bool, l Lane) error {
+func (s *Store) SetBackoff(id int64, push bool, l Backoff) error {
 	if len(l.Reason) > maxReasonBytes || l.Fails < 0 {
 		return fmt.Errorf("%w: lane with a reason of %d bytes, %d fails", ErrInvalid, len(l.Reason), l.Fails)
 	}

@@ -116,7 +116,7 @@ func (s *Store) ApplyRetractions() error {
 		}
 		err = errors.Join(err, t.resendDeferred())
 		for _, r := range list { // after all the resends, which may have owed some
-			err = errors.Join(err, t.dropOwed(inRange, r.First, r.Last))
+			err = errors.Join(err, t.dequeue(inRange, r.First, r.Last))
 		}
 		t.retractionsChange = t.lastChange
 		return errors.Join(err, t.rewindIfDoubted())
@@ -127,7 +127,7 @@ func (s *Store) ApplyRetractions() error {
 // stamped since the repair, or backdated to just before it, that were here before
 // the retraction. A doubted row stays back, because it would undo the repair.
 func (t *tx) resendPurged(r retraction) error {
-	return t.oweAll(insertOwedAs+"SELECT ?, hlc, change, hlc NOT IN (SELECT hlc FROM outbox), 0, ? FROM rows WHERE hlc > ? AND change <= ?"+
+	return t.queueForAll(insertQueuedAs+"SELECT ?, hlc, change, hlc NOT IN (SELECT hlc FROM outbox), 0, ? FROM rows WHERE hlc > ? AND change <= ?"+
 		" AND "+notPurged,
 		resend, before(r.Since-1), r.change)
 }
@@ -145,7 +145,7 @@ func (t *tx) resendDeferred() error {
 	}
 	t.outbox += n
 	t.unsealed += n
-	return t.oweAll(insertOwedAs+"SELECT ?, hlc, 0, 0, 0, ? "+carriable+wanted, resend)
+	return t.queueForAll(insertQueuedAs+"SELECT ?, hlc, 0, 0, 0, ? "+carriable+wanted, resend)
 }
 
 // dropRetracted forgets retracted events. It also drops the author's deferred events

@@ -36,7 +36,7 @@ func (s *Store) Retries(id int64) ([]Retry, error) {
 
 // BeginRetry stores r's back-off. If r holds withheld events, they are queued
 // for one more push, and owed is their number.
-func (s *Store) BeginRetry(r Retry) (owed int64, err error) {
+func (s *Store) BeginRetry(r Retry) (queued int64, err error) {
 	err = s.write(func(t *tx) error {
 		err := t.Exec("UPDATE damaged SET tries = ?, retry_at = ?"+ofRetry, r.args(r.Tries, toMillis(r.At))...)
 		if err != nil || r.Relay == 0 {
@@ -46,13 +46,13 @@ func (s *Store) BeginRetry(r Retry) (owed int64, err error) {
 		if err != nil || l.generation != r.Generation {
 			return err
 		}
-		owed, err = t.Change(`INSERT OR IGNORE INTO owed (relay, hlc, change, seed, ack, tries)
+		queued, err = t.Change(`INSERT OR IGNORE INTO owed (relay, hlc, change, seed, ack, tries)
 			SELECT relay, event, change, NOT EXISTS (SELECT 1 FROM outbox WHERE hlc = event), 0, ? FROM damaged`+
 			ofRetry+" AND reason = 'withheld' AND "+isCurrent, r.args(MaxTries)...)
-		l.owed += owed
+		l.unsent += queued
 		return err
 	})
-	return owed, err
+	return queued, err
 }
 
 // EndRetry replaces r's entries with the damage found in read, the span that

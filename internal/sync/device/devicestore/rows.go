@@ -45,7 +45,7 @@ type Edit struct {
 
 const (
 	insertOutbox = "INSERT INTO outbox (hlc, tbl, id, deleted, data, schema) VALUES (?, ?, ?, ?, ?, ?)"
-	insertOwed   = insertOwedAs + "VALUES (?1, ?2, ?3, ?4 AND NOT EXISTS (SELECT 1 FROM outbox WHERE hlc = ?2), 0, 0)"
+	insertQueued = insertQueuedAs + "VALUES (?1, ?2, ?3, ?4 AND NOT EXISTS (SELECT 1 FROM outbox WHERE hlc = ?2), 0, 0)"
 	selectRow    = "SELECT change, hlc, deleted, schema FROM rows WHERE tbl = ? AND id = ?"
 	insertRow    = "INSERT INTO rows (change, tbl, id, hlc, deleted, data, schema) VALUES (?, ?, ?, ?, ?, ?, ?)"
 	updateRow    = "UPDATE rows SET change = ?, hlc = ?, deleted = ?, data = ?, schema = ? WHERE change = ?"
@@ -139,18 +139,18 @@ func (t *tx) publish(old Row, r *Row, now time.Time) error {
 	}
 	t.outbox++
 	t.unsealed++
-	return t.oweAll(insertOwed, r.HLC, r.Change, false)
+	return t.queueForAll(insertQueued, r.HLC, r.Change, false)
 }
 
-// oweAll runs an insert into owed for each relay, whose id is its first
+// queueForAll runs an insert into owed for each relay, whose id is its first
 // parameter, and counts the new entries (DEVICESTORE-8).
-func (t *tx) oweAll(insert string, args ...any) error {
+func (t *tx) queueForAll(insert string, args ...any) error {
 	for i := range t.relays {
 		n, err := t.Change(insert, append([]any{t.relays[i].id}, args...)...)
 		if err != nil {
 			return err
 		}
-		t.relays[i].owed += n
+		t.relays[i].unsent += n
 	}
 	return nil
 }
@@ -195,20 +195,20 @@ func (t *tx) put(old Row, r *Row) error {
 // were owed the old row, except from, may lack it and are owed it instead (D31,
 // D35).
 func (t *tx) supersede(change int64, by *Row, from int64) error {
-	if change == 0 || !t.owing() {
+	if change == 0 || !t.hasQueued() {
 		return nil
 	}
-	var owed []entry
+	var queued []entry
 	err := t.Rows("SELECT relay, hlc, ack FROM owed WHERE change = ? AND seed = 1", []any{change}, func(r *sql.Rows) error {
 		e := entry{seed: true}
 		err := r.Scan(&e.relay, &e.hlc, &e.ack)
-		owed = append(owed, e)
+		queued = append(queued, e)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	for _, e := range owed {
+	for _, e := range queued {
 		if err := t.settle(e); err != nil {
 			return err
 		}
@@ -219,11 +219,11 @@ func (t *tx) supersede(change int64, by *Row, from int64) error {
 		if err != nil {
 			return err
 		}
-		n, err := t.Change(insertOwed, e.relay, by.HLC, by.Change, true)
+		n, err := t.Change(insertQueued, e.relay, by.HLC, by.Change, true)
 		if err != nil {
 			return err
 		}
-		l.owed += n
+		l.unsent += n
 	}
 	return nil
 }

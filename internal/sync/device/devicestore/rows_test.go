@@ -31,11 +31,11 @@ func TestWrite(t *testing.T) {
 	}
 	want := []string{rows[0].HLC, rows[1].HLC, rows[2].HLC}
 	for _, id := range []int64{a, b} { // the seed of the deleted row is not owed any more
-		if got := owedIDs(t, s, id); fmt.Sprint(got) != fmt.Sprint(want) {
+		if got := unsentIDs(t, s, id); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("relay %d is owed %v, want %v", id, got, want)
 		}
 	}
-	p := must(s.Owed(a, Selection{}, 0, 1<<20))(t)
+	p := must(s.Unsent(a, Selection{}, 0, 1<<20))(t)
 	if string(p[0].Data) != "1" || string(p[1].Data) != "2" || !p[2].Deleted || p[2].Data != nil || p[2].Key != (Key{"t", "alone"}) {
 		t.Errorf("%+v", p)
 	}
@@ -190,11 +190,11 @@ func TestListBounds(t *testing.T) {
 		t.Errorf("changes: %d", got)
 	}
 	for max, want := range map[int64]int{1: 1, MaxDataBytes * 4: 2, 1 << 40: n} {
-		if got := len(must(s.Owed(id, Selection{}, 0, max))(t)); got != want {
+		if got := len(must(s.Unsent(id, Selection{}, 0, max))(t)); got != want {
 			t.Errorf("owed within %d bytes: %d, want %d", max, got, want)
 		}
 	}
-	if got := len(must(s.Owed(id, Selection{}, 4, 1<<40))(t)); got != 4 {
+	if got := len(must(s.Unsent(id, Selection{}, 4, 1<<40))(t)); got != 4 {
 		t.Errorf("owed: %d", got)
 	}
 	for _, limit := range []int{-1, 0, MaxListCount + 1} {

@@ -26,12 +26,12 @@ type modelRelay struct {
 	cursor     string
 	generation int64
 	acks       int64
-	owed       map[string]*modelOwed
+	queued     map[string]*modelEntry
 	withheld   int64
 	streams    map[string]bool
 }
 
-type modelOwed struct {
+type modelEntry struct {
 	ack   int64
 	tries int
 }
@@ -40,7 +40,7 @@ func (m *model) write(id, hlc, data string) {
 	m.replace(modelRow{id: id, hlc: hlc, data: data}, true, 0)
 	m.clock = hlc
 	for _, r := range m.relays {
-		r.owed[hlc] = &modelOwed{}
+		r.queued[hlc] = &modelEntry{}
 		m.outbox[hlc] = modelRow{id: id, hlc: hlc, data: data}
 	}
 }
@@ -55,14 +55,14 @@ func (m *model) replace(row modelRow, local bool, from int64) {
 			continue
 		}
 		_, written := m.outbox[old.hlc]
-		if r.owed[old.hlc] == nil || written {
+		if r.queued[old.hlc] == nil || written {
 			continue
 		}
-		delete(r.owed, old.hlc)
-		if !local && id != from && r.owed[row.hlc] == nil {
-			r.owed[row.hlc] = &modelOwed{}
+		delete(r.queued, old.hlc)
+		if !local && id != from && r.queued[row.hlc] == nil {
+			r.queued[row.hlc] = &modelEntry{}
 			if from == 0 {
-				r.owed[row.hlc].tries = resend
+				r.queued[row.hlc].tries = resend
 			}
 		}
 	}
@@ -89,9 +89,9 @@ func (m *model) newest(hlc string) bool {
 }
 
 func (m *model) settle(r *modelRelay, hlc string) {
-	delete(r.owed, hlc)
+	delete(r.queued, hlc)
 	for _, other := range m.relays {
-		if other.owed[hlc] != nil {
+		if other.queued[hlc] != nil {
 			return
 		}
 	}
@@ -106,21 +106,21 @@ func (m *model) seed(r *modelRelay) {
 		if _, there := m.outbox[hlc]; !there {
 			m.outbox[hlc] = modelRow{id: e.id, hlc: hlc, data: e.plain, plain: e.plain}
 		}
-		r.owed[hlc] = &modelOwed{}
+		r.queued[hlc] = &modelEntry{}
 	}
 	for _, row := range m.rows {
-		if r.owed[row.hlc] == nil {
-			r.owed[row.hlc] = &modelOwed{}
+		if r.queued[row.hlc] == nil {
+			r.queued[row.hlc] = &modelEntry{}
 		}
 	}
 }
 
 func (m *model) forget(r *modelRelay) {
-	for hlc := range r.owed {
+	for hlc := range r.queued {
 		if _, written := m.outbox[hlc]; !written {
-			delete(r.owed, hlc)
+			delete(r.queued, hlc)
 		} else {
-			r.owed[hlc] = &modelOwed{}
+			r.queued[hlc] = &modelEntry{}
 		}
 	}
 	r.generation++
@@ -129,7 +129,7 @@ func (m *model) forget(r *modelRelay) {
 }
 
 func (m *model) drop(r *modelRelay) {
-	for _, hlc := range slices.Collect(maps.Keys(r.owed)) {
+	for _, hlc := range slices.Collect(maps.Keys(r.queued)) {
 		m.settle(r, hlc)
 	}
 }

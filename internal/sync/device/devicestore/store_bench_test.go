@@ -46,11 +46,11 @@ func BenchmarkWrite(b *testing.B) {
 }
 
 func BenchmarkApplyPage(b *testing.B) {
-	for _, owing := range []bool{false, true} {
-		b.Run(fmt.Sprint("owing=", owing), func(b *testing.B) {
+	for _, hasQueued := range []bool{false, true} {
+		b.Run(fmt.Sprint("owing=", hasQueued), func(b *testing.B) {
 			s := fresh(b)
 			id := addRelay(b, s, "http://a")
-			if owing {
+			if hasQueued {
 				put(b, s, "x", "{}")
 			}
 			const n = 1000
@@ -88,12 +88,12 @@ func BenchmarkPush(b *testing.B) {
 			b.Fatal(err)
 		}
 		b.StartTimer()
-		owed, err := s.Owed(id, Selection{}, n, 4<<20)
-		if err != nil || len(owed) != n {
-			b.Fatalf("%d, %v", len(owed), err)
+		queued, err := s.Unsent(id, Selection{}, n, 4<<20)
+		if err != nil || len(queued) != n {
+			b.Fatalf("%d, %v", len(queued), err)
 		}
 		ids = ids[:0]
-		for _, p := range owed {
+		for _, p := range queued {
 			ids = append(ids, p.ID)
 		}
 		if err := s.Acknowledge(id, 1, ids); err != nil {
@@ -120,7 +120,7 @@ func BenchmarkForget(b *testing.B) {
 		}
 		generation++
 	}
-	if r := relay(b, s, id); r.Owed != n {
+	if r := relay(b, s, id); r.Unsent != n {
 		b.Fatalf("%+v", r)
 	}
 }

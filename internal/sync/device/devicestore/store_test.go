@@ -95,10 +95,10 @@ func relay(t testing.TB, s *Store, id int64) Relay {
 	return must(s.Relay(id))(t)
 }
 
-// owedIDs are the ids that a relay has to get, of what they hold with "=".
-func owedIDs(t testing.TB, s *Store, id int64) (list []string) {
+// unsentIDs are the ids that a relay has to get, of what they hold with "=".
+func unsentIDs(t testing.TB, s *Store, id int64) (list []string) {
 	t.Helper()
-	for _, p := range must(s.Owed(id, Selection{}, 0, 1<<40))(t) {
+	for _, p := range must(s.Unsent(id, Selection{}, 0, 1<<40))(t) {
 		list = append(list, p.ID)
 	}
 	return list
@@ -373,7 +373,7 @@ func TestDiskFull(t *testing.T) {
 	wantErr(t, "page", err, ErrDiskFull)
 	wantRow(t, s, "b", "none")
 	wantRow(t, s, "d", "none")
-	if r := relay(t, s, id); r.Cursor != "" || r.Owed != 1 {
+	if r := relay(t, s, id); r.Cursor != "" || r.Unsent != 1 {
 		t.Errorf("%+v", r)
 	}
 	verify(t, s)

@@ -70,16 +70,16 @@ func (st *state) count(deleted bool, n int64) {
 
 // relayState holds the fields of a relay that a transaction may change.
 type relayState struct {
-	id, generation, acks int64
-	owed, unseen, blobs  int64
-	cursor               string
-	acked, reseeding     bool
+	id, generation, acks  int64
+	unsent, unseen, blobs int64
+	cursor                string
+	acked, reseeding      bool
 }
 
 const (
-	selectLanes = `SELECT id, generation, acks, owed, unseen, blobs, cursor, acked, reseeding
+	selectRelayStates = `SELECT id, generation, acks, owed, unseen, blobs, cursor, acked, reseeding
 		FROM relays ORDER BY id`
-	updateLane = `UPDATE relays SET generation = ?, acks = ?, owed = ?, unseen = ?, blobs = ?, cursor = ?,
+	updateRelayState = `UPDATE relays SET generation = ?, acks = ?, owed = ?, unseen = ?, blobs = ?, cursor = ?,
 		acked = ?, reseeding = ? WHERE id = ?`
 )
 
@@ -109,7 +109,7 @@ func (s *Store) write(f func(*tx) error) error {
 		if err := t.load(c); err != nil {
 			return err
 		}
-		if err := t.loadLanes(); err != nil {
+		if err := t.loadRelayStates(); err != nil {
 			return err
 		}
 		state, relays := t.state, slices.Clone(t.relays)
@@ -129,10 +129,10 @@ func (s *Store) write(f func(*tx) error) error {
 	return err
 }
 
-func (t *tx) loadLanes() error {
-	return t.Rows(selectLanes, nil, func(r *sql.Rows) error {
+func (t *tx) loadRelayStates() error {
+	return t.Rows(selectRelayStates, nil, func(r *sql.Rows) error {
 		var l relayState
-		err := r.Scan(&l.id, &l.generation, &l.acks, &l.owed, &l.unseen, &l.blobs, &l.cursor, &l.acked, &l.reseeding)
+		err := r.Scan(&l.id, &l.generation, &l.acks, &l.unsent, &l.unseen, &l.blobs, &l.cursor, &l.acked, &l.reseeding)
 		t.relays = append(t.relays, l)
 		return err
 	})
@@ -142,12 +142,12 @@ func (t *tx) loadLanes() error {
 // nothing left to push.
 func (t *tx) saveRelays(before []relayState) error {
 	for _, l := range t.relays {
-		l.reseeding = l.reseeding && l.owed > 0
+		l.reseeding = l.reseeding && l.unsent > 0
 		i := slices.IndexFunc(before, func(b relayState) bool { return b.id == l.id })
 		if i >= 0 && before[i] == l {
 			continue
 		}
-		if err := t.Exec(updateLane, l.generation, l.acks, l.owed, l.unseen, l.blobs, l.cursor,
+		if err := t.Exec(updateRelayState, l.generation, l.acks, l.unsent, l.unseen, l.blobs, l.cursor,
 			l.acked, l.reseeding, l.id); err != nil {
 			return err
 		}
@@ -167,8 +167,8 @@ func (t *tx) relayByID(id int64) (*relayState, error) {
 }
 
 // owing reports whether any relay is owed anything.
-func (t *tx) owing() bool {
-	return slices.ContainsFunc(t.relays, func(l relayState) bool { return l.owed+l.unseen > 0 })
+func (t *tx) hasQueued() bool {
+	return slices.ContainsFunc(t.relays, func(l relayState) bool { return l.unsent+l.unseen > 0 })
 }
 
 // absorb moves the clock to an event of another device (D20).

@@ -136,8 +136,8 @@ func TestHardCase08Restored(t *testing.T) {
 	b.settle()
 	for _, d := range b.fleet {
 		for _, relay := range d.State().Relays {
-			if relay.Owed != 0 || relay.Unseen != 0 {
-				t.Errorf("%s: %d owed, %d not seen back", d.Name, relay.Owed, relay.Unseen)
+			if relay.Unsent != 0 || relay.Unseen != 0 {
+				t.Errorf("%s: %d owed, %d not seen back", d.Name, relay.Unsent, relay.Unseen)
 			}
 		}
 	}
@@ -176,8 +176,8 @@ func TestHardCase09OneRelayDown(t *testing.T) {
 	}
 	b.same("with one relay", da, db)
 	for _, relay := range da.State().Relays {
-		if late := relay.URL == second.url(); late != (relay.Owed > 0) {
-			t.Errorf("%s: %d owed", relay.URL, relay.Owed)
+		if late := relay.URL == second.url(); late != (relay.Unsent > 0) {
+			t.Errorf("%s: %d owed", relay.URL, relay.Unsent)
 		}
 	}
 	second.start()

@@ -162,7 +162,7 @@ func killWorkers(t *testing.T, processes int) {
 	}
 	must(t, d.Cycle())
 	r.holds(d)
-	if st := d.State(); st.Pending != 0 || st.Relays[0].Owed != 0 {
+	if st := d.State(); st.Pending != 0 || st.Relays[0].Unsent != 0 {
 		t.Errorf("%d pending, %+v", st.Pending, st.Relays)
 	}
 	events := b.opened(b.owner)

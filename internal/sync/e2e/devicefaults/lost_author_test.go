@@ -34,7 +34,7 @@ func TestDeferredOutlivesRelay(t *testing.T) {
 			keeper.Reopen(o)
 			b.sync(keeper) // it applies what is due, and then pushes it
 			b.same("the keeper", keeper)
-			if st := keeper.State().Relays[0]; st.Owed != 0 || st.Unseen != 0 || refusals(keeper) != 0 {
+			if st := keeper.State().Relays[0]; st.Unsent != 0 || st.Unseen != 0 || refusals(keeper) != 0 {
 				t.Errorf("%+v", st)
 			}
 			fresh := b.device("fresh", o)

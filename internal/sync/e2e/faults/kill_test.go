@@ -19,23 +19,23 @@ import (
 // writer is a device of one owner at a time, and what it knows to be stored.
 // Owned by one goroutine while a relay runs, by the test in between.
 type writer struct {
-	n     int
-	rand  *rand.Rand
-	count int // of everything it named
-	now   *account
-	old   []*account
-	book  *book
+	n      int
+	rand   *rand.Rand
+	count  int // of everything it named
+	now    *account
+	old    []*account
+	ledger *ledger
 }
 
 // book remembers for the whole test which event had which number, as far as
 // pages ended with it. Any goroutine.
-type book struct {
+type ledger struct {
 	mu     sync.Mutex
 	events map[string]string // number -> owner and event id
 }
 
 // enter fails when a number was given to another event before (S27).
-func (b *book) enter(owner string, numbers map[string]string) error {
+func (b *ledger) enter(owner string, numbers map[string]string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for n, id := range numbers {
@@ -142,7 +142,7 @@ func (w *writer) pull(a *api) error {
 		return fmt.Errorf("pull from %s: %d", w.now.cursor, status)
 	}
 	w.now.cursor = got.cursor
-	return w.book.enter(w.now.owner, got.numbers)
+	return w.ledger.enter(w.now.owner, got.numbers)
 }
 
 // streamID returns one of a few stream ids.
@@ -204,7 +204,7 @@ func (w *writer) closeOwner(a *api) error {
 }
 
 // verify holds what the relay has of an account to what its device knows.
-func (acc *account) verify(t *testing.T, a *api, b *book) {
+func (acc *account) verify(t *testing.T, a *api, b *ledger) {
 	t.Helper()
 	got, status, err := a.pull(acc.owner, "0")
 	switch {
@@ -291,10 +291,10 @@ func TestKillDuringEverything(t *testing.T) {
 	kills := slow.Size(10, 200)
 	random := seedFlag.Rand(t)
 	dir := t.TempDir()
-	numbers := &book{events: map[string]string{}}
+	numbers := &ledger{events: map[string]string{}}
 	writers := make([]*writer, 6)
 	for i := range writers {
-		writers[i] = &writer{n: i, rand: rand.New(rand.NewPCG(random.Uint64(), uint64(i))), book: numbers}
+		writers[i] = &writer{n: i, rand: rand.New(rand.NewPCG(random.Uint64(), uint64(i))), ledger: numbers}
 		writers[i].newOwner()
 	}
 	var highest int64
@@ -365,7 +365,7 @@ func TestKillDuringEverything(t *testing.T) {
 // probe stores one event of a new owner, whose number must lie above every one
 // that was seen (SYNCFAULTS-3), and returns it. The event is deleted again: its
 // row no longer tells that the number was used.
-func probe(t *testing.T, a *api, kill int, highest int64, b *book) int64 {
+func probe(t *testing.T, a *api, kill int, highest int64, b *ledger) int64 {
 	t.Helper()
 	owner := fmt.Sprintf("probe-%d", kill)
 	stream := strings.Repeat("p", 22)

@@ -90,8 +90,8 @@ func (r *realRun) left() (left string) {
 			left += fmt.Sprintf("%s misses events: %+v, %v\n", d.Name, list, err)
 		}
 		for _, relay := range st.Relays {
-			if relay.Owed > 0 || relay.Unseen > 0 {
-				left += fmt.Sprintf("%s at %s: %d owed, %d not seen back\n", d.Name, relay.URL, relay.Owed, relay.Unseen)
+			if relay.Unsent > 0 || relay.Unseen > 0 {
+				left += fmt.Sprintf("%s at %s: %d owed, %d not seen back\n", d.Name, relay.URL, relay.Unsent, relay.Unseen)
 			}
 		}
 	}
