@@ -62,7 +62,8 @@ func (m *mapper) link(id spanID, p place, end uint64, s *span) {
 	n.end, n.scope = max(int64(end), 0), m.scope
 }
 
-// recall takes over what is remembered of a node, and reports whether anything is.
+// loadRemembered fills in a node from what the mapper's memory has about its span,
+// and reports whether the memory had anything.
 func (m *mapper) loadRemembered(n *node) bool {
 	p, ok := m.memory.place(n.id)
 	reusesID := n.span != nil && (p.outcome == nil || p.outcome.op != n.span.op || p.named != n.named)

@@ -24,7 +24,7 @@ func (l *link) noteError(frame value) (problems []error) {
 	return nil
 }
 
-// confirm settles the flight that a pong ends. An error ends the connection.
+// confirm settles the batch that a pong confirms. An error ends the connection.
 func (l *link) confirm(pong value) (problems []error, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -35,7 +35,7 @@ func (l *link) confirm(pong value) (problems []error, err error) {
 	l.slowdown.noteLimit(pong.text("slowed"), now)
 	ping := integerOf(pong.get("t"))
 	if len(l.window.Unconfirmed) == 0 || l.window.Unconfirmed[0].Ping != ping {
-		return nil, nil // of a flight that goBackLocked has given up
+		return nil, nil // of a batch that goBackLocked has given up
 	}
 	f, _ := l.window.Confirm(ping, now)
 	l.connections.succeeded()
@@ -78,7 +78,8 @@ func (l *link) confirm(pong value) (problems []error, err error) {
 }
 
 // goBackLocked settles the events before one that was refused for now, and sends
-// the others again. An empty flight first absorbs the replies to their old copies.
+// the others again. It first sends a ping with an empty batch, whose pong absorbs
+// the relay's replies to the old copies.
 func (l *link) goBackLocked(taken int, frame value) {
 	l.settleLocked(taken)
 	l.outage = fmt.Errorf("the relay says %s", explain(frame))

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// firstBatch is how many events a connection's first flights have (R2755).
+	// firstBatch is how many events a connection's first batches have (R2755).
 	firstBatch = 8
 	// maxRestarts is how many connections may begin a long event again and call that progress.
 	maxRestarts = 3
@@ -54,7 +54,7 @@ type link struct {
 
 // progress is how far one connection has got with the queue.
 type progress struct {
-	window        transport.Window[*question] // a flight's question is one that is resent alone
+	window        transport.Window[*question] // a batch's Data is set if it is one question, resent alone
 	connected     time.Time
 	mayAsk        bool        // checkRouting has nothing more to find out
 	first         [][]byte    // messages to write before the queue's
@@ -287,7 +287,7 @@ func (l *link) watchLocked() {
 	watchdog.Expect(pinged, l.patience.Limit(pongPatience))
 }
 
-// pingLocked returns a ping that makes a flight of the events since the last one.
+// pingLocked returns a ping that makes a batch of the events since the last one.
 func (l *link) pingLocked(suspect *question) []byte {
 	ping := l.window.Ping(time.Now(), suspect)
 	l.watchLocked()

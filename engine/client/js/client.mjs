@@ -1093,13 +1093,13 @@ class Refusals {
 
 /** @typedef {{last: number, refusals?: Refusals, done: ReturnType<typeof deferred>}} Flush A call that waits for the tickets up to last. */
 
-/** The events that the relay has not confirmed. A pong confirms the events before its ping, which are called a batch. */
+/** The events that the relay has not confirmed. A pong confirms the events before its ping, which form a batch. */
 class Outbox {
 	/** @type {Entry[]} in the order of writing */
 	queue = [];
 	#bytes = 0;
 	#tickets = 0;
-	#awaitedTicket = 0; // somebody waits for the tickets up to this one
+	#awaitedTicket = 0; // a caller waits for the tickets up to this one
 	#isSorted = true;
 	#progressAt = 0; // when an entry was last settled
 	#slowedAt = -Infinity; // when that was last reported

@@ -12,9 +12,9 @@
 //	            ^          |
 //	            +-- pong --+--> Watchdog
 //
-// A [Window] lets a publisher write about a second's worth of events, in flights that
+// A [Window] lets a publisher write about a second's worth of events, in batches that
 // each end with a ping. The relay takes messages in order, so a pong confirms the
-// flight before its ping. The rest of the queue can still be reordered. A protocol
+// batch before its ping. The rest of the queue can still be reordered. A protocol
 // with its own acknowledgements uses only the window's limit.
 //
 // A [Wire] cuts a long message into fragments with WebSocket pings between them. Their

@@ -6,10 +6,11 @@ import (
 )
 
 const (
-	// MaxUnconfirmed is how many pings may be unanswered. Behind more, the relay stops reading.
+	// MaxUnconfirmed is how many pings may be unanswered. With more, the relay stops reading.
 	MaxUnconfirmed = 8
-	// MaxBatch bounds the events of a flight. MaxUnconfirmed of them are fewer events than
-	// readers remember to drop repeats.
+	// MaxBatch bounds the events of one batch. Readers drop repeats by remembering recent
+	// events, and MaxUnconfirmed full batches, which may all be resent, fit into that
+	// memory.
 	MaxBatch = 1024
 
 	// firstBytes may be in flight before anything is known about a connection.
@@ -18,13 +19,14 @@ const (
 	queueTime = time.Second
 	// longestRoundTrip bounds what is put down to distance and commits, not to a queue.
 	longestRoundTrip = 2 * time.Second
-	// batchesPerWindow is below MaxUnconfirmed, so that short flights do not leave the window unused.
+	// batchesPerWindow is below MaxUnconfirmed, so that short batches do not leave the window unused.
 	batchesPerWindow = 6
 	// sampleTime is the resolution of the recent confirmations, which bounds their list.
 	sampleTime = 50 * time.Millisecond
 )
 
-// Flight is the events between two pings. T is what its publisher keeps about them.
+// Batch describes the events between two pings. Data is whatever the publisher
+// wants to keep about them.
 type Batch[T any] struct {
 	Ping          int64
 	Events, Bytes int
@@ -32,21 +34,22 @@ type Batch[T any] struct {
 	Data          T
 }
 
-// Window holds the flights of one connection until their pongs come, and bounds them by
-// time: it takes as many bytes as were confirmed in the last second and round trip. So it
-// doubles with each round trip until the link is full, and then holds a second's worth (R4050).
+// Window holds the batches of one connection until their pongs come, and bounds them by time:
+// it takes as many bytes as were confirmed in the last second and round trip. So it doubles
+// with each round trip until the link is full, and then holds a second's worth (R4050).
 //
-// A publisher calls Add for each event while there is room, and Ping to end a flight.
+// A publisher calls Add for each event while there is room, and Ping to end a batch.
 type Window[T any] struct {
-	// Flights await their pongs, the oldest first. Only their Cargo may be changed.
+	// Unconfirmed holds the batches that await their pongs, the oldest first. Only
+	// their Data may be changed.
 	Unconfirmed []Batch[T]
 
 	next  Batch[T] // added, and without a ping so far
-	bytes int      // of Flights and next
+	bytes int      // of Unconfirmed and next
 	pings int64
 
-	// A rate limit counts events, and delays the pong of a long flight beyond any timeout.
-	// So flights are bounded in events too, and start short (R2422).
+	// A rate limit counts events, and delays the pong of a long batch beyond any timeout.
+	// So batches are bounded in events too, and start short (R2422).
 	maxEvents int
 	// spare is added to the recent bytes, so that the window can open. It shrinks on
 	// a connection for which firstBytes are too many.
@@ -62,7 +65,8 @@ type sample struct {
 	bytes int
 }
 
-// NewWindow returns the window of a new connection, whose first flights have up to batch events.
+// NewWindow returns the window of a new connection, whose first batches have up to maxEvents
+// events.
 func NewWindow[T any](maxEvents int) Window[T] {
 	return Window[T]{maxEvents: maxEvents, spare: firstBytes, roundTrip: longestRoundTrip}
 }
@@ -95,13 +99,13 @@ func (w *Window[T]) Add(bytes int) {
 // Unpinged returns the number of events since the last ping.
 func (w *Window[T]) Unpinged() int { return w.next.Events }
 
-// NeedsPing reports whether the events since the last ping are a whole flight.
+// NeedsPing reports whether the events since the last ping are a full batch.
 func (w *Window[T]) NeedsPing() bool {
 	isFull := w.next.Events >= w.maxEvents || w.next.Bytes >= w.Limit()/batchesPerWindow || !w.HasRoom()
 	return w.next.Events > 0 && isFull
 }
 
-// Ping makes a flight of the events since the last ping, and returns the message that ends it.
+// Ping makes a batch of the events since the last ping, and returns the message that ends it.
 func (w *Window[T]) Ping(now time.Time, data T) []byte {
 	w.pings++
 	f := w.next
@@ -113,7 +117,7 @@ func (w *Window[T]) Ping(now time.Time, data T) []byte {
 	return append(strconv.AppendInt([]byte(`{"type":"ping","t":`), f.Ping, 10), '}')
 }
 
-// Confirm removes and returns the oldest flight, if it was written before the ping that
+// Confirm removes and returns the oldest batch, if it was written before the ping that
 // a pong answers.
 func (w *Window[T]) Confirm(ping int64, now time.Time) (f Batch[T], ok bool) {
 	if len(w.Unconfirmed) == 0 || w.Unconfirmed[0].Ping > ping || ping > w.pings {
@@ -154,8 +158,8 @@ func (w *Window[T]) learn(f Batch[T], now time.Time) {
 	w.Expire(now)
 }
 
-// Recall empties the window and returns its flights, to be sent again. Their pongs then
-// confirm nothing.
+// TakeUnconfirmed empties the window and returns its batches, to be sent again. Their
+// pongs then confirm nothing.
 func (w *Window[T]) TakeUnconfirmed() []Batch[T] {
 	batches := w.Unconfirmed
 	w.Unconfirmed = nil

@@ -27,7 +27,7 @@ func (l link) simulate(t *testing.T, w *Window[time.Time], now time.Time, durati
 			}
 		}
 		if len(w.Unconfirmed) == 0 || len(w.Unconfirmed) > MaxUnconfirmed || w.Unpinged() > 0 {
-			t.Fatalf("%d flights, and %d events without a ping", len(w.Unconfirmed), w.Unpinged())
+			t.Fatalf("%d batches, and %d events without a ping", len(w.Unconfirmed), w.Unpinged())
 		}
 		now = w.Unconfirmed[0].Data
 		if f, _ := w.Confirm(w.Unconfirmed[0].Ping, now); now.After(half) {
@@ -72,7 +72,7 @@ func TestAWindowForgetsAFastPast(t *testing.T) {
 
 func TestAPongConfirmsOnlyWhatCameBeforeItsPing(t *testing.T) {
 	w, now := NewWindow[string](1), time.Now()
-	w.Ping(now, "recalled")
+	w.Ping(now, "taken back")
 	w.TakeUnconfirmed()
 	w.Ping(now, "second")
 	w.Ping(now, "third")

@@ -41,20 +41,20 @@ func TestExtraPermissions(t *testing.T) {
 		transcript string
 		want       bool
 	}{
-		"asks":                       {turn + extra, true},
-		"does not ask":               {offer + plain, false},
-		"its twin asks":              {turn + extra + plain, true},
-		"an ended call asked":        {offer + extra + output("b") + plain, false},
-		"an earlier turn asked":      {offer + extra + turn + plain, false},
-		"a name in another case":     {turn + callLine("a", `{"cmd":"make","additional_permissions":{},"Additional_Permissions":null}`), true},
-		"only an ended call matches": {offer + plain + output("a"), true},
-		"another command":            {offer + callLine("a", `{"cmd":"ls"}`), true},
-		"a twin that is too long":    {offer + long + plain, true},
-		"a script asks":              {turn + script("tools.exec_command("+extraArguments+")"), true},
-		"a script could ask":         {offer + turn + script("run()"), true},
-		"a script beside a call":     {offer + script("run()") + output("c") + plain, true},
-		"a script cannot ask":        {turn + script("run()"), false},
-		"the user's words":           {offerLine("user") + turn + script("run()"), false},
+		"asks":                               {turn + extra, true},
+		"does not ask":                       {offer + plain, false},
+		"an identical call asks":             {turn + extra + plain, true},
+		"an ended call asked":                {offer + extra + output("b") + plain, false},
+		"an earlier turn asked":              {offer + extra + turn + plain, false},
+		"a name in another case":             {turn + callLine("a", `{"cmd":"make","additional_permissions":{},"Additional_Permissions":null}`), true},
+		"only an ended call matches":         {offer + plain + output("a"), true},
+		"another command":                    {offer + callLine("a", `{"cmd":"ls"}`), true},
+		"an identical call that is too long": {offer + long + plain, true},
+		"a script asks":                      {turn + script("tools.exec_command("+extraArguments+")"), true},
+		"a script could ask":                 {offer + turn + script("run()"), true},
+		"a script beside a call":             {offer + script("run()") + output("c") + plain, true},
+		"a script cannot ask":                {turn + script("run()"), false},
+		"the user's words":                   {offerLine("user") + turn + script("run()"), false},
 	} {
 		path := filepath.Join(t.TempDir(), "rollout.jsonl")
 		if err := os.WriteFile(path, []byte(test.transcript), 0o600); err != nil {

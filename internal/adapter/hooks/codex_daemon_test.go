@@ -67,7 +67,7 @@ func TestQuestionShowsTheDaemonsRequest(t *testing.T) {
 	if d := decode[Decision](t, allowed.Replies[0].Body); !d.Accept || allowed.Replies[0].Question != first.Question {
 		t.Errorf("replies = %v", allowed.Replies)
 	}
-	// The end of one call says nothing about its twin.
+	// The end of one call says nothing about an identical call.
 	r.expect(r.hook("PostToolUse", `"tool_name":"Bash","tool_use_id":"a"`), "tool.completed")
 	r.now = r.now.Add(time.Minute)
 	r.expect(r.ShowMissedRequests(r.now), "")

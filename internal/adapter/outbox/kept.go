@@ -148,8 +148,8 @@ func (o *Outbox) sweepKeptLocked(now time.Time) {
 	o.keptUnsaved = o.keptUnsaved || len(o.kept) < before
 }
 
-// resendLocked returns the open questions (R1650) and, if they are owed, the endings
-// (R1651), apart from those that reading the log will send.
+// resendLocked returns the open questions (R1650) and, if the relay may have lost
+// them, the endings (R1651), apart from those that reading the log will send.
 func (o *Outbox) resendLocked() (due []keptEvent) {
 	acked := map[int64]int64{}
 	for _, g := range o.segments {

@@ -89,7 +89,7 @@ func TestRestoredRelayLearnsHowSessionsEnded(t *testing.T) {
 	r.reopen()
 	r.awaitSent(0)
 
-	// The debt outlasts a connection that ends before its pong.
+	// The need to resend outlasts a connection that ends before its pong.
 	r.update(func() { r.state.MustResendEndings, r.unsaved = true, true })
 	r.reopen()
 	r.awaitSent(1)

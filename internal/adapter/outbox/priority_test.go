@@ -111,7 +111,7 @@ func TestQuestionPassesOtherSessionsEndings(t *testing.T) {
 		r.update(func() {
 			o.reader.settleLocked(line)
 			if r.state.MustResendEndings != mustResend {
-				t.Errorf("after line %d, the endings are owed: %t", line, !mustResend)
+				t.Errorf("after line %d, the endings must be resent: %t", line, !mustResend)
 			}
 		})
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
-// derivedCases is testdata/derived.json. It has what both the commands, in Go, and
-// the board, in JavaScript, derive from rows and events. The relay's totals must agree
-// with what they show of twins.
+// derivedCases is testdata/derived.json. It has what both the commands, in Go, and the
+// board, in JavaScript, derive from rows and events. The relay's totals must agree
+// with what they show of paired sessions.
 type derivedCases struct {
 	States  []derivedCase[sessions.Session, string]
 	Digests []derivedCase[string, string] // of JSON text

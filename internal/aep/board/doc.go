@@ -9,9 +9,10 @@
 // The page takes a question's digest from the JavaScript client (digest.go). It keeps
 // its own socket, because it needs watches, and the ceiling and outcome of each answer.
 //
-// The page derives a session's shown state, its twin, the order of reported events
-// and a question's digest, as packages sessions, timeline and aep do. Tests run both
-// sides on the cases in testdata/derived.json, which also records where they differ.
+// The page derives a session's shown state, its paired OpenTelemetry session, the
+// order of reported events and a question's digest, as packages sessions, timeline
+// and aep do. Tests run both sides on the cases in testdata/derived.json, which also
+// records where they differ.
 //
 // worker.js shows notifications (R2230). It is a classic script, because Firefox
 // has long run no module as a service worker. The PNG icons are icon.svg's waves in

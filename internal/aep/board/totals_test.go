@@ -35,7 +35,7 @@ func TestRelayCountsTheSharedCases(t *testing.T) {
 	})
 	for i, c := range readCases(t).Pairs {
 		if c.Want == nil {
-			t.Fatalf("%s: the clients must agree on twins", c.Name)
+			t.Fatalf("%s: the clients must agree on paired sessions", c.Name)
 		}
 		want := sumOf(*c.Want, c.UnshownCost)
 		backwards := slices.Clone(c.Given)

@@ -336,14 +336,14 @@ func TestSilence(t *testing.T) {
 	heartbeats := func(w *wire) {
 		for range 6 {
 			w.say(w.a.AppendHeartbeat(nil, w.head("")))
-			time.Sleep(20 * time.Millisecond) // the beat itself
+			time.Sleep(20 * time.Millisecond) // the heartbeat's interval
 		}
 	}
 	s := startScript(t, func(n int64, w *wire) {
 		w.ready(aepws.Capabilities{HeartbeatMillis: 20})
 		w.created(nil)
 		heartbeats(w)
-		if n >= 2 { // and again, if a busy machine has lost its beat
+		if n >= 2 { // and again, if a busy machine has missed a heartbeat
 			w.say(event(1))
 		}
 		w.hold()

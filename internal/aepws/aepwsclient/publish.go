@@ -67,7 +67,7 @@ type PublishStats struct {
 	Retries      int64 // lines resent
 }
 
-// flight is one line that is sent until it has an answer.
+// pendingLine is one line that is sent until it has an answer.
 type pendingLine struct {
 	line     int64
 	id       string

@@ -115,7 +115,7 @@ func TestResend(t *testing.T) {
 			}
 			seen[n] = append(seen[n], string(h.text))
 			if n == 1 && i == 5 {
-				return // with the answers to 3 to 5 owed
+				return // with the answers to 3 to 5 unsent
 			}
 			if n == 1 && i > 2 {
 				continue

@@ -255,7 +255,7 @@ func TestDueWhileStalled(t *testing.T) {
 	r.publish(eventOf{})
 	r.passTime(2 * time.Second)
 	if unsent := n.conn.QueuedBytes(); unsent > 300 {
-		t.Errorf("B58: %d bytes are owed to a socket that takes nothing", unsent)
+		t.Errorf("B58: %d bytes are queued for a socket that takes nothing", unsent)
 	}
 	n.Room(-1)
 	r.run()

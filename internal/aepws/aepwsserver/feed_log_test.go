@@ -13,7 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 )
 
-// realRig is a feedRig over a real log and a real job pool. Their goroutines ring
+// realRig is a feedRig over a real log and a real job pool. Their goroutines wake
 // the loops; the test's goroutine runs them.
 type realRig struct {
 	*feedRig

@@ -281,8 +281,8 @@ func (m *feedModel) cancelOne(s *modelSub) {
 	s.n.f.cancel(s.n, s.id, cause{})
 }
 
-// ackSome acknowledges some of what a line got, if its socket owes nothing: what
-// comes later is then known to have been sent later.
+// ackSome acknowledges some of what a line got, if its socket has nothing unsent:
+// what comes later is then known to have been sent later.
 func (m *feedModel) ackSome() {
 	m.hearAll()
 	for _, s := range m.subs {
@@ -340,7 +340,7 @@ func (m *feedModel) hearAll() {
 			m.t.Errorf("%s: B60: %d are unacknowledged", n.id, n.unacked.used)
 		}
 		if unsent := n.conn.QueuedBytes(); unsent > 20_000 {
-			m.t.Errorf("%s: case 38: %d bytes are owed, answers included", n.id, unsent)
+			m.t.Errorf("%s: case 38: %d bytes are unsent, answers included", n.id, unsent)
 		}
 	}
 }
@@ -359,7 +359,7 @@ func (m *feedModel) atRest(s *modelSub) {
 		undelivered, _ = m.between(s, max(s.last, m.log.State().Evicted, m.hub.tail.oldest()-1), int64(len(m.events)+1))
 	}
 	if undelivered > 0 && !m.full(s.n) {
-		m.t.Errorf("%s: it has room, got %d last and is owed %d events of %d", s.name, s.last, undelivered, len(m.events))
+		m.t.Errorf("%s: it has room, got %d last and lacks %d events of %d", s.name, s.last, undelivered, len(m.events))
 	}
 }
 
@@ -453,7 +453,7 @@ func (m *feedModel) hearEvent(s *modelSub, e *heard) {
 	if d.Dropped > 0 {
 		m.drops++
 		if kept, _ := m.between(s, d.Sequence-1, int64(len(m.events)+1)); kept < m.sq && s.last >= m.log.State().Evicted {
-			m.t.Errorf("%s: B60: %d are dropped though it owed %d from %d on only", s.name, d.Dropped, kept, d.Sequence)
+			m.t.Errorf("%s: B60: %d are dropped though it lacked %d from %d on only", s.name, d.Dropped, kept, d.Sequence)
 		}
 	}
 	s.last = d.Sequence

@@ -287,7 +287,7 @@ func TestExpiredEvents(t *testing.T) {
 	slow.f.acknowledge(slow, &codec.AckRequest{EventID: []byte("e4")})
 	slow.Room(-1)
 	r.run()
-	slow.want("B61: it expired while it was owed", "4 at_least_once", "6 at_least_once")
+	slow.want("B61: it expired while it was undelivered", "4 at_least_once", "6 at_least_once")
 	r.open().subscribe(fromNothing).want("B61: a replay", "created sub_1 complete", "2", "3", "4", "6", "replayed sub_1 x:0 e6:6 4")
 }
 

@@ -17,7 +17,8 @@ func fromSource(user, last int) string {
 	return fmt.Sprintf(`{"types":["task.*"],"source":"agent:%d","from_cursor":"e%d:%[2]d"}`, user, last)
 }
 
-// B73, B74: wherever the backlog is, a crowd reads and tests each event only a few times.
+// B73, B74: wherever the backlog is, many subscribers together read and test each event
+// only a few times.
 func TestACrowdSharesItsReads(t *testing.T) {
 	const users, events = 200, 8000
 	for name, c := range map[string]struct {

@@ -31,8 +31,7 @@ const (
 )
 
 // rig is a surface on simulated loops, with a real log, and a clock and sockets
-// that the test drives. The log's goroutine rings the loops; the test's runs
-// them.
+// that the test drives. The log's goroutine wakes the loops; the test's runs them.
 type rig struct {
 	t       testing.TB
 	clock   *simloop.Clock
@@ -155,7 +154,7 @@ func (r *rig) finish() {
 	}
 }
 
-// ring asks for a turn of the loops. Any goroutine.
+// wake asks for a turn of the loops. Any goroutine.
 func (r *rig) wake() error {
 	select {
 	case r.woken <- struct{}{}:
@@ -164,7 +163,7 @@ func (r *rig) wake() error {
 	return nil
 }
 
-// run works until nothing is left to do. A ring is of any loop.
+// run works until nothing is left to do. A wake-up may be for any loop.
 func (r *rig) run() {
 	r.t.Helper()
 	for range 100_000 {
@@ -195,7 +194,7 @@ func (r *rig) await(what string, cond func() bool) {
 		select {
 		case <-r.woken:
 			_ = r.wake()
-		case <-time.After(time.Millisecond): // the log's state changes without a ring
+		case <-time.After(time.Millisecond): // the log's state changes without a wake-up
 		case <-limit:
 			r.t.Fatalf("not within %v: %s", patience, what)
 		}

@@ -153,7 +153,7 @@ func (w *watcher) precedes(code uint16, i int, in *stimulus) {
 	}
 }
 
-// moves follows the state, and closes the books at the end.
+// moves follows the state, and checks the totals at the end.
 func (w *watcher) moves(before *session, in *stimulus) {
 	switch {
 	case before.state == stateCreated && w.s.state == stateOpened:

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// B60, case 38: a stalled best_effort subscription that owes more than the send
-// queue has skips its oldest, wherever they are by then, and is told how many.
-// One that wishes no mode is best_effort as long as the events are.
+// B60, case 38: a stalled best_effort subscription with more undelivered events
+// than the send queue holds skips its oldest, wherever they are by then, and is
+// told how many. One that wishes no mode is best_effort as long as the events are.
 func TestDropped(t *testing.T) {
 	for _, filter := range []string{all, bestEffort} {
 		for _, tail := range []int{1 << 12, 64, 4} {
@@ -21,7 +21,7 @@ func TestDropped(t *testing.T) {
 			r.passTime(stallTime + time.Second)
 			n.Room(-1)
 			r.run()
-			n.want(what+": one is under way, ten are owed", numbers(1, 11)...)
+			n.want(what+": one is under way, ten are unsent", numbers(1, 11)...)
 			n.only(0)
 			r.publishMany(1000, eventOf{})
 			r.passTime(stallTime + time.Second)
@@ -38,7 +38,8 @@ func TestDropped(t *testing.T) {
 	}
 }
 
-// B60: a filter that selects few events owes few, however many there were.
+// B60: a filter that selects few events has few undelivered ones, however many
+// there were.
 func TestSparseIsNotDropped(t *testing.T) {
 	for _, tail := range []int{1 << 12, 16} {
 		r := newFeedRig(t, feedConfig{sendQueue: 10, tail: tail})
@@ -59,8 +60,8 @@ func TestSparseIsNotDropped(t *testing.T) {
 	}
 }
 
-// B60: the mode of what is owed decides when the subscription wishes none: up to
-// the last event that has to be acknowledged nothing is dropped.
+// B60: the mode of the undelivered events decides when the subscription wishes
+// none: up to the last event that has to be acknowledged nothing is dropped.
 func TestFirmIsNotDropped(t *testing.T) {
 	for _, tail := range []int{1 << 12, 16} {
 		r := newFeedRig(t, feedConfig{sendQueue: 10, tail: tail})
@@ -222,7 +223,7 @@ func TestStalledCostNothing(t *testing.T) {
 	}
 	for i, n := range stalled {
 		if unsent := n.conn.QueuedBytes(); unsent > 450 {
-			t.Errorf("line %d owes %d bytes", i, unsent)
+			t.Errorf("line %d has %d unsent bytes", i, unsent)
 		}
 		if n.unacked != nil && n.unacked.used > 1 {
 			t.Errorf("line %d: %d unacknowledged", i, n.unacked.used)

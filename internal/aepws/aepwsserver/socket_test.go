@@ -181,7 +181,7 @@ func TestMessageFaults(t *testing.T) {
 	w.want("after the end")
 }
 
-// B38: Pongs in every state, before what is owed.
+// B38: Pongs in every state, before the unsent messages.
 func TestPong(t *testing.T) {
 	r := newRig(t, rigConfig{})
 	payload := strings.Repeat("p", 125)
@@ -196,7 +196,7 @@ func TestPong(t *testing.T) {
 	w.say(ping)
 	w.Room(-1)
 	r.run()
-	w.want("owed", "capabilities.declared", "pong "+payload, "capabilities.declared")
+	w.want("unsent", "capabilities.declared", "pong "+payload, "capabilities.declared")
 }
 
 // B42, case 40: the peer's close.
@@ -392,7 +392,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	conn := r.surface.holders
 	k, _ := conn.holder(sessionKey{id: "s"})
 	if n := k.conn.QueuedBytes(); n > MinMessageBytes+maxReplyBacklog+4096 || !k.holding {
-		t.Fatalf("%d bytes are owed", n)
+		t.Fatalf("%d bytes are unsent", n)
 	}
 	for range 10_000 { // the peer reads slowly
 		w.Room(64 << 10)

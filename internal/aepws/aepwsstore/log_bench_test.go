@@ -60,9 +60,9 @@ func filled(b *testing.B, change func(*Config)) *Log {
 	return l
 }
 
-// flood appends n events, open of them at a time.
+// appendMany appends n events, open of them at a time.
 func appendMany(b *testing.B, l *Log, n, open int) {
-	base := l.Newest() // ids of an earlier flood are others
+	base := l.Newest() // ids of an earlier call are different
 	free := make(chan struct{}, open)
 	var waiting sync.WaitGroup
 	waiting.Add(n)

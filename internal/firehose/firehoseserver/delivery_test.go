@@ -19,8 +19,8 @@ func (r *loopRig) only() *consumer {
 	return r.surface.feeds[0].behind[0]
 }
 
-// stalledAt1 returns a consumer that has yet to send position 1: a pong is owed
-// to it. It reads that when it reads again.
+// stalledAt1 returns a consumer that has yet to send position 1: a pong is queued
+// for it. It reads that when it reads again.
 func (r *loopRig) stalledAt1(query string) *wire {
 	r.t.Helper()
 	w := r.subscribe(query)
@@ -29,7 +29,7 @@ func (r *loopRig) stalledAt1(query string) *wire {
 	return w
 }
 
-// F30, F34: a consumer that takes little is owed one frame at most, the one half
+// F30, F34: a consumer that takes little has at most one unsent frame, the one half
 // written, and reads the ring when its socket is ready.
 func TestQueuesOneFrame(t *testing.T) {
 	r := newLoopRig(t, bounded(100))
@@ -42,7 +42,7 @@ func TestQueuesOneFrame(t *testing.T) {
 	for n := int64(1); n <= 20; n++ {
 		c := r.only()
 		if unsent := c.peer.QueuedBytes(); unsent <= 0 || unsent > frame {
-			t.Fatalf("F34: %d bytes are owed, a frame has %d", unsent, frame)
+			t.Fatalf("F34: %d bytes are unsent, a frame has %d", unsent, frame)
 		}
 		w.Room(frame)
 		r.run()
@@ -310,7 +310,7 @@ func TestManyStalled(t *testing.T) {
 	}
 	for _, c := range r.surface.feeds[0].behind {
 		if unsent := c.peer.QueuedBytes(); unsent > frame {
-			t.Fatalf("F37: %d bytes are owed", unsent)
+			t.Fatalf("F37: %d bytes are unsent", unsent)
 		}
 	}
 	if n := writes() - before; n != 0 {

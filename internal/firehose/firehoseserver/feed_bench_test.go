@@ -9,7 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// crowd returns a rig with so many live consumers whose sockets keep nothing.
+// rigWithConsumers returns a rig with so many live consumers whose sockets keep
+// nothing.
 func rigWithConsumers(t testing.TB, count, replayFrames int) *loopRig {
 	cfg := bounded(replayFrames)
 	cfg.Settings.MaxConsumers = count + 1

@@ -107,8 +107,8 @@ func TestLeaveInPass(t *testing.T) {
 	}
 }
 
-// F5: pings and Close of a consumer that is owed half a frame are answered at
-// its end.
+// F5: pings and Close of a consumer with half a frame unsent are answered at its
+// end.
 func TestControlInMidFrame(t *testing.T) {
 	r := newLoopRig(t, bounded(100))
 	w := r.subscribe("")

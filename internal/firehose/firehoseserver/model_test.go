@@ -299,7 +299,7 @@ func (m *model) compare() {
 		case next < len(m.frames) && unsent == 0:
 			m.t.Errorf("%s: F30: it has room and was not given frame %d", c.name, m.frames[next].seq)
 		case unsent > max(size, c.head):
-			m.t.Errorf("%s: F34: %d bytes are owed and the last frame has %d", c.name, unsent, size)
+			m.t.Errorf("%s: F34: %d bytes are unsent and the last frame has %d", c.name, unsent, size)
 		}
 	}
 	if n := m.surface.Counters(); n.Consumers != alive || n.TooSlow != m.slow {

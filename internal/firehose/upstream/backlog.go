@@ -82,7 +82,8 @@ func (h *host) endOfBacklog(ctx context.Context) (int64, error) {
 	return last, nil
 }
 
-// skim notes the highest number until the stream ends.
+// trackLatest reads frames until the stream ends, and stores their highest sequence
+// number in latest.
 func (c *connection) trackLatest(latest *atomic.Int64) {
 	for c.frame.Kind() != firehose.KindError {
 		if _, err := c.read(); err != nil {

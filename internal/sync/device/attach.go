@@ -49,10 +49,10 @@ type AttachOptions struct {
 	Progress        func(Progress)
 }
 
-// Attach reads r to its end, stores it as sealed chunks and owes them to every
-// relay (D50, D51). Memory use is bounded. It returns the manifest, whose
-// random BlobID other rows may refer to. If r has a known size that is too
-// large, Attach returns ErrBlobSize without reading. Any goroutine.
+// Attach reads r to its end, stores it as sealed chunks and queues them for every
+// relay (D50, D51). Memory use is bounded. It returns the manifest, whose random
+// BlobID other rows may refer to. If r has a known size that is too large, Attach
+// returns ErrBlobSize without reading. Any goroutine.
 func (d *Device) Attach(ctx context.Context, r io.Reader, o AttachOptions) (synccrypt.Manifest, error) {
 	none := synccrypt.Manifest{}
 	mediaType, err := checkMime(o.MediaType)
@@ -145,7 +145,7 @@ func (d *Device) addChunk(id *synccrypt.Identity, m *synccrypt.Manifest, sealed,
 	return sealed, nil
 }
 
-// keepManifest writes a manifest's row and owes the blob to the relays. It
+// keepManifest writes a manifest's row and queues the blob for the relays. It
 // queues the blob twice: before the write, in case of a crash, and after it,
 // because a concurrent delivery drops a blob that has no row yet.
 func (d *Device) keepManifest(m *synccrypt.Manifest) error {

@@ -69,8 +69,8 @@ func local(err error) error {
 	return &localError{err}
 }
 
-// settle stores a lane's back-off after an attempt, and counts a malformed
-// response.
+// settle stores the back-off of the relay's pushes or of its pulls after an
+// attempt, and counts a malformed response.
 func (l *link) settle(ctx context.Context, push bool, err error) error {
 	rel, loadErr := l.d.store.Relay(l.relay)
 	if loadErr != nil {

@@ -36,8 +36,9 @@ var answers = []struct {
 	{"no object", say(200, `[]`), 5 * time.Second, "bad_page"},
 }
 
-// D34: what a lane does after each answer, and that the other lane goes on. The
-// poller waits; a local write tries a push at once; so does an explicit sync.
+// D34: how pushes or pulls back off after each answer, and that the other direction
+// goes on. The poller waits; a local write tries a push at once; so does an
+// explicit sync.
 func TestAnswers(t *testing.T) {
 	for _, a := range answers {
 		for _, push := range []bool{true, false} {
@@ -76,7 +77,7 @@ func TestAnswers(t *testing.T) {
 					t.Errorf("%+v at %v, %v", backoff, c.now(), err)
 				}
 				if free := backoffOf(t, d, !push); free.Reason != "" || !free.Until.IsZero() || s.count(other) == 0 {
-					t.Errorf("the other lane has %+v", free)
+					t.Errorf("the other direction has %+v", free)
 				}
 				s.count(route)
 				if _, err := d.Sync(t.Context(), SyncOptions{}); err == nil || s.count(route) == 0 {
@@ -103,7 +104,7 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// D34: 410 is terminal for both lanes, whichever it is told to; only an
+// D34: 410 is terminal for both pushes and pulls, whichever gets it; only an
 // explicit sync asks again.
 func TestClosedAnswer(t *testing.T) {
 	for _, route := range []string{"push", "pull", "status"} {
@@ -168,8 +169,8 @@ func TestClockSetBack(t *testing.T) {
 	}
 }
 
-// D35: a 404 is normal as long as the relay never had anything, needs a relay
-// that is well, and then owes it everything.
+// D35: a 404 is normal as long as the relay never had anything, needs a relay that
+// is well, and then queues everything for it.
 func TestNotFound(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
 	s.on("pull", say(404, `{"error":"unknown_owner"}`))

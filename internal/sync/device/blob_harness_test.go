@@ -24,7 +24,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
-// house is a real relay behind a door that keeps its address when the relay is
+// house is a real relay behind a proxy that keeps its address when the relay is
 // made anew, and that a test may watch and break.
 type house struct {
 	t        *testing.T

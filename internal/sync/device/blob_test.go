@@ -41,7 +41,7 @@ func TestAttachAndFetch(t *testing.T) {
 		syncAll(t, a, b)
 		wantBlob(t, b, m.BlobID, data)
 		if n := soleRelay(t, a).Blobs; n != 0 {
-			t.Errorf("%d blobs are owed still", n)
+			t.Errorf("%d blobs are still queued", n)
 		}
 	}
 	if h.puts.Load() != 1+1+2+12 {
@@ -167,7 +167,7 @@ func TestBlobMemory(t *testing.T) {
 	if err := b.FetchFile(t.Context(), m.BlobID, filepath.Join(t.TempDir(), "out"), watch); err != nil {
 		t.Fatal(err)
 	}
-	if grown := most.Load() - before; grown > 20<<20 { // 16 chunks: twice here, twice in the relay, once in the door
+	if grown := most.Load() - before; grown > 20<<20 { // 16 chunks: twice here, twice in the relay, once in the proxy
 		t.Errorf("%d MiB of heap for %d MiB", grown>>20, size>>20)
 	} else {
 		t.Logf("%d KiB of heap", grown>>10)
@@ -390,11 +390,9 @@ func TestDamagedCopy(t *testing.T) {
 }
 
 // D35: a relay that was wiped gets every chunk again, from a device that holds
-// them.
-// A relay that is added late gets the chunks too, from the device that made
-// them or from one that had to fetch them first.
-// A relay without room for chunks gets its rows, status says why, and the chunks
-// follow when there is room.
-// A chunk that is too large for a relay stops no blob that is not.
-// A relay that is forgotten while a blob is on its way is owed it still.
-// Deleting an attachment delivers nothing more of it and lets its copy be swept.
+// them. A relay that is added late gets the chunks too, from the device that made
+// them or from one that had to fetch them first. A relay without room for chunks
+// gets its rows, status says why, and the chunks follow when there is room. A chunk
+// that is too large for a relay stops no blob that is not. A relay that is
+// forgotten while a blob is on its way still has that blob queued. Deleting an
+// attachment delivers nothing more of it and lets its copy be swept.

@@ -113,9 +113,9 @@ func (l *link) learn(ctx context.Context, rel devicestore.Relay, r *remote) erro
 	return err
 }
 
-// forget owes the relay every row again and resets the cursor (D35), unless
-// another process just did. When DEVICE-5 forbids it, the error is ErrLostAgain
-// or *waitReseed.
+// forget queues every row for the relay again and resets the cursor (D35), unless
+// another process just did. When DEVICE-5 forbids it, the error is ErrLostAgain or
+// *waitReseed.
 func (l *link) forget(rel devicestore.Relay) error {
 	if l.explicit && l.forgot {
 		return ErrLostAgain

@@ -18,8 +18,8 @@ const (
 	spareTime       = 2 * time.Second
 )
 
-// crowd counts the concurrent requests to a relay, each of which has a connection
-// (R4271). Any goroutine may use it.
+// concurrency counts the concurrent requests to a relay, each of which has a
+// connection (R4271). Any goroutine may use it.
 type concurrency struct {
 	mu sync.Mutex
 	// Guarded by mu.
@@ -28,8 +28,8 @@ type concurrency struct {
 	spare   *time.Timer // closes the idle connections; nil until it is needed
 }
 
-// enter counts a request until leave is called, which reports whether it ran
-// beside another.
+// enter counts a request until leave is called. leave reports whether another
+// request ran at the same time.
 func (c *concurrency) enter(closeIdle func()) (leave func() (shared bool)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
-// shelf is a scripted relay's event log. An event's cursor is its index plus
+// scriptedLog is a scripted relay's event log. An event's cursor is its index plus
 // one, and "" is an event that was removed.
 type scriptedLog struct {
 	mu sync.Mutex

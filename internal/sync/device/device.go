@@ -136,7 +136,7 @@ func (d *Device) identity() (*synccrypt.Identity, error) {
 }
 
 // AddRelay adds a relay by its http, https or unix URL, as RelayURL spells it:
-// every current row is owed to it (D31). A known relay only gets the URL's new
+// every current row is queued for it (D31). A known relay only gets the URL's new
 // registration token (D56). The errors are client.ErrURL and
 // devicestore.ErrRelayExists.
 func (d *Device) AddRelay(url string) error {
@@ -162,7 +162,7 @@ func (d *Device) AddRelay(url string) error {
 	return err
 }
 
-// RemoveRelay forgets a relay and all that was owed to it. url needs no
+// RemoveRelay forgets a relay and all that was queued for it. url needs no
 // registration token. The errors are client.ErrURL and devicestore.ErrNoRelay.
 func (d *Device) RemoveRelay(url string) error {
 	url, err := RelayURL(url)

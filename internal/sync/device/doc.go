@@ -6,15 +6,15 @@
 // relay once; Follow does so continuously. Both use the same steps, and keep all
 // state in the store, so several processes may share a directory:
 //
-//	check  if the relay has lost the owner, owe it every row again (D35)
+//	check  if the relay has lost the owner, queue every row for it again (D35)
 //	clock  restamp unsent edits from the future (D22)
 //	scrub  purge the streams of events that a clock repair retracted (D24)
-//	push   seal new events, send what is owed, record the acknowledgements
+//	push   seal new events, send the queued ones, record the acknowledgements
 //	pull   fetch and decrypt a page, and store it with its cursor (D32)
 //	free   delete the chunks of outdated manifests (D53)
 //
-// A relay is "owed" the events that it must still receive. Push and pull are
-// separate lanes, each with a stored back-off (D34), so a refused push never
+// Each relay has its own queue of the events that it must still receive. Its pushes
+// and its pulls each have their own stored back-off (D34), so a refused push never
 // stops pulls, and one relay's failure never stops another.
 //
 // A push sends deletions first, so that they can make room (D44). It skips events
@@ -24,9 +24,10 @@
 // before use, and an event counts as delivered only when a pull returns it. A
 // request ends when it makes no progress, and later ones shrink (D42).
 //
-// On a far line, requests overlap: the chunks of all files share a pool (pool.go),
-// and several pushes (inflight.go) and pages (pager.go) are in transit. How many
-// follows the time that they take (window.go) and the relay's limits (concurrency.go).
+// Over a connection with high latency, requests overlap: the chunks of all files share
+// a pool (pool.go), and several pushes (inflight.go) and pages (pager.go) are in
+// flight at once. Their number adapts to the time that they take (window.go) and to
+// the relay's limits (concurrency.go).
 //
 // A blob is a manifest, stored as a row of the table "blob", and sealed chunks
 // named by their hashes (D50, D51). Every device that holds chunks uploads them.

@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
-// flight is a push in transit, on a goroutine of its own (R4273). The order in
+// pushRequest is a push in flight, on a goroutine of its own (R4273). The order in
 // which a relay stores pushes does not matter: merging and compaction go by event
 // id. Only a retraction must follow the events before it (D23).
 type pushRequest struct {
@@ -20,7 +20,7 @@ type pushRequest struct {
 	envelopes [][]byte
 	beside    int // pushes in transit when it began, itself included
 
-	// Set before it is sent to pushing.landed.
+	// Set before it is sent to pushing.ended.
 	err  error
 	took time.Duration
 }
@@ -65,8 +65,9 @@ func (s *pushing) start(ctx context.Context, f *pushRequest) (started bool) {
 	return true
 }
 
-// land waits for a push to end, and prepares s for the next batch. After a failure
-// it waits for all, and the pass goes on with one at a time.
+// awaitPush waits for one push to end, and prepares s for the next batch. After a
+// failure it waits for all the other pushes too, and the pass continues with one
+// push at a time.
 func (l *link) awaitPush(s *pushing) error {
 	f := s.nextEnded()
 	if f.err != nil {
@@ -86,7 +87,7 @@ func (l *link) awaitPush(s *pushing) error {
 }
 
 // awaitAllPushes waits for all pushes in transit, and returns those that failed. Their
-// events stay owed. The error is the store's.
+// events stay queued. err is set only if the local store fails.
 func (l *link) awaitAllPushes(s *pushing) (failed []*pushRequest, err error) {
 	for len(s.inFlight) > 0 {
 		if f := s.nextEnded(); f.err != nil {

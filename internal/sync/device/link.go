@@ -21,7 +21,8 @@ type link struct {
 	// sealed is called after sealing intents that other links may have to push;
 	// never nil.
 	sealed func()
-	// pushedPart is called when a batch is acknowledged and more are owed; never nil.
+	// pushedPart is called when a batch is acknowledged and more events are unsent;
+	// never nil.
 	pushedPart func()
 
 	// unpulled estimates the events that a pull has still to return, so that no page

@@ -162,9 +162,9 @@ func (l *link) pages(ctx context.Context, rel devicestore.Relay, r *remote) (end
 	return false, ctx.Err()
 }
 
-// drain pulls to the end (D32), and then checks that the acknowledged events
-// came back. again counts those that did not and must be pushed again. If the
-// relay has lost the owner, it is owed every row and the drain restarts (D35).
+// drain pulls to the end (D32), and then checks that the acknowledged events came
+// back. again counts those that did not and must be pushed again. If the relay has
+// lost the owner, every row is queued for it and the drain restarts (D35).
 func (l *link) drain(ctx context.Context) (again int, err error) {
 	l.guard.had, l.unknown = nil, false
 	mark, err := l.d.store.BeginDrain(l.relay)

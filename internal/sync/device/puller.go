@@ -102,7 +102,7 @@ func (p *puller) once(ctx context.Context) (time.Duration, error) {
 	return p.wait(ctx, max(retryIn, 2*quickAnswer))
 }
 
-// settleIf calls settle for the pull lane if err is not nil.
+// settleIf calls settle for the pulls' back-off if err is not nil.
 func (l *link) settleIf(ctx context.Context, err error) error {
 	if err == nil {
 		return nil

@@ -48,9 +48,9 @@ func (d *Device) sealSome() (sealed int, err error) {
 	return sealed, local(err)
 }
 
-// push sends everything that the relay is owed (D31). Deletions go first and
-// apart, because they may make room for the rest (D44). Refused events are
-// skipped, and the error names them (D45).
+// push sends everything that is queued for the relay (D31). Deletions go first, in
+// requests of their own, because they may make room for the rest (D44). Refused
+// events are skipped, and the error names them (D45).
 func (l *link) push(ctx context.Context) error {
 	if err := l.scrub(ctx); err != nil {
 		return err

@@ -36,7 +36,7 @@ func TestRowsPassChunks(t *testing.T) {
 		return err == nil
 	})
 	if n := soleRelay(t, a).Blobs; n != 1 || h.puts.Load() > 2 {
-		t.Errorf("%d blobs are owed, %d chunks were sent, want one blob of two chunks under way", n, h.puts.Load())
+		t.Errorf("%d blobs are queued, %d chunks were sent, want one blob of two chunks under way", n, h.puts.Load())
 	}
 	close(release)
 	delivered := func() bool { rel := soleRelay(t, a); return rel.Blobs == 0 && rel.Unsent == 0 }

@@ -12,8 +12,8 @@ import (
 // skipShare bounds the requests for deletions that do not fit: see smallest.
 const skipShare = 16
 
-// pushing is one pass over the events that a relay is owed. It narrows a refused
-// batch down to the events at fault, and goes on behind them (D45).
+// pushing is one pass over the events that are queued for a relay. It narrows a
+// refused batch down to the events at fault, and continues after them (D45).
 type pushing struct {
 	devicestore.Selection     // the events that are still to be tried
 	count, bytes          int // of the next batch
@@ -21,9 +21,9 @@ type pushing struct {
 
 	inFlight []*pushRequest    // the pushes in transit
 	last     *pushRequest      // the last that was started
-	ended    chan *pushRequest // gets each when it ends
-	depth    int               // how many of them the line has room for
-	failed   bool              // one of them failed
+	ended    chan *pushRequest // receives each push when it ends
+	depth    int               // how many pushes may be in flight at once
+	failed   bool              // a push has failed
 
 	skipped int    // events that were refused
 	refused unsent // why the first of them were

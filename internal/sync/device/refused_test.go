@@ -38,8 +38,8 @@ func syncFails(t *testing.T, d *Device, texts ...string) {
 	}
 }
 
-// limitBodies makes the door refuse large requests as nginx does, and counts
-// the refusals.
+// limitBodies makes the proxy refuse large requests as nginx does, and counts the
+// refusals.
 func (h *house) limitBodies(limit int64) *atomic.Int64 {
 	var count atomic.Int64
 	h.set(func(w http.ResponseWriter, r *http.Request) bool {

@@ -34,9 +34,9 @@ type RekeyOptions struct {
 }
 
 // Rekey moves the device to a new owner, or to the one that another device has
-// already moved to (D39). It first fetches everything from the relays that have
-// not closed the old owner. One transaction then changes the owner and owes
-// every relay everything. Finally it reseals the blobs, and closes the old
+// already moved to (D39). It first fetches everything from the relays that have not
+// closed the old owner. One transaction then changes the owner and queues
+// everything for every relay. Finally it reseals the blobs, and closes the old
 // owner at each relay that has everything. Later calls of Sync finish what it
 // cannot.
 //

@@ -249,8 +249,8 @@ func TestRekeyWithOneRelayDown(t *testing.T) {
 	wantBlob(t, c, m.BlobID, data)
 }
 
-// The old owner stays open as long as the relay is owed rows or blobs of the
-// new one, and another change does not come before that. Covers D39.
+// The old owner stays open as long as rows or blobs of the new one are queued for
+// the relay, and another change does not come before that. Covers D39.
 func TestFinishRekeyWaits(t *testing.T) {
 	h := newHouse(t)
 	was, now := newKey(t), newKey(t)
@@ -282,7 +282,7 @@ func TestFinishRekeyWaits(t *testing.T) {
 		wantClosed(t, h, was, closed)
 	}
 	if soleRelay(t, d).Unsent != 1 {
-		t.Fatal("the row is not owed")
+		t.Fatal("the row is not queued")
 	}
 	finish(false)
 	l := d.newLink(soleRelay(t, d), true, nil)

@@ -103,7 +103,7 @@ func TestAnyOrder(t *testing.T) {
 		}
 	}
 	synced(t, a)
-	// All is owed again, so that the relay gets every event a second time.
+	// Everything is queued again, so that the relay gets every event a second time.
 	if _, err := a.store.Forget(relayOf(t, a).ID, relayOf(t, a).Generation, start); err != nil {
 		t.Fatal(err)
 	}

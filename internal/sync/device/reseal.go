@@ -19,8 +19,8 @@ const (
 )
 
 // finishRekey continues a pending re-key at a relay, after a pull under the new
-// owner (D39). It reseals the locally held blobs, which owes the relay their
-// rows and chunks. Once the relay is owed nothing, it closes the old owner
+// owner (D39). It reseals the locally held blobs, which queues their rows and
+// chunks for the relay. Once the relay's queue is empty, it closes the old owner
 // there.
 func (d *Device) finishRekey(ctx context.Context, relay devicestore.Relay) error {
 	old, _, err := d.directory().read(oldFile)

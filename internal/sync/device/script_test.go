@@ -171,7 +171,7 @@ func loner(t *testing.T, d *Device) (*pusher, *puller) {
 	return &pusher{f: f, relaySignals: p, link: d.newLink(rel, false, nil)}, &puller{f: f, relaySignals: p, link: d.newLink(rel, false, nil)}
 }
 
-// backoffOf returns one lane of the first relay.
+// backoffOf returns the back-off of the first relay's pushes or pulls.
 func backoffOf(t *testing.T, d *Device, push bool) devicestore.Backoff {
 	t.Helper()
 	if rel := relayOf(t, d); push {

@@ -10,7 +10,7 @@ import (
 const (
 	StateSynced     = "synced"      // it has everything, as far as we know
 	StatePending    = "pending"     // events are unsent or unconfirmed, or it was never synced
-	StateBackingOff = "backing off" // pushes or pulls wait, see the lanes
+	StateBackingOff = "backing off" // pushes or pulls wait, see their back-offs
 	StateReseeding  = "reseeding"   // it lost the owner and gets every row again (D35)
 	StateIncomplete = "incomplete"  // events are missing (D41)
 	StateClockAhead = "clock ahead" // other devices defer this one's edits: see RepairClock
@@ -21,7 +21,7 @@ const (
 // RelayStatus is the device's view of one relay.
 type RelayStatus struct {
 	URL, State string
-	// Owed counts events to push, Unseen acknowledged events that no pull has
+	// Unsent counts events to push, Unseen acknowledged events that no pull has
 	// returned yet, and Blobs the blobs to upload.
 	Unsent, Unseen, Blobs int64
 	// Missing counts the events that it damaged or withholds, and the missing

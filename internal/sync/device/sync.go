@@ -185,9 +185,9 @@ func (l *link) recordAccount(ctx context.Context) error {
 	return l.keep(a, rel, r)
 }
 
-// round uploads, pushes and pulls, trying each even if another fails, and
-// cleans up if all succeed. more reports whether the relay is owed events again,
-// or files that it has not refused, as after a re-seed or during a re-key.
+// round uploads, pushes and pulls, trying each even if another fails, and cleans up
+// if all succeed. more reports whether events are queued for the relay again, or
+// files that it has not refused, as after a re-seed or during a re-key.
 func (l *link) round(ctx context.Context) (more bool, err error) {
 	blobErr := l.blobs(ctx, true)
 	if ctx.Err() != nil {

@@ -89,8 +89,8 @@ func TestCutSync(t *testing.T) {
 	}
 }
 
-// A relay that gives more for later than there is room for waits, in its pull
-// lane alone; when there is room again the rest comes.
+// A relay that gives more for later than there is room for waits, for its pulls
+// alone; when there is room again the rest comes.
 func TestDeferredFull(t *testing.T) {
 	d, s, c := scripted(t, Options{DeferredMax: 3})
 	by := d.author(t)

@@ -86,8 +86,8 @@ func (r *remote) send(ctx context.Context, q request, attempts int) (body []byte
 	return body, err
 }
 
-// attemptWhileBusy makes a request, and repeats it with fewer beside it while the
-// relay may have refused it for their number (R4271).
+// attemptWhileBusy makes a request, and repeats it with fewer concurrent requests
+// for as long as the relay's refusal may be due to too many connections (R4271).
 func (r *remote) attemptWhileBusy(ctx context.Context, q request) ([]byte, error) {
 	for retries := 0; ; retries++ {
 		var body []byte

@@ -41,7 +41,7 @@ type delivery struct {
 	noRoom atomic.Int64 // files that found none
 }
 
-// all uploads the locally stored chunks of the blobs that the relay is owed
+// all uploads the locally stored chunks of the blobs that are queued for the relay
 // (D52). It skips chunks that the relay has, so an interrupted upload resumes.
 // refusal names the blobs that got a 413 or are damaged here. They hold up no
 // others, which may be smaller or have smaller chunks.

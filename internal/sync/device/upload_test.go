@@ -53,7 +53,7 @@ func TestDeliveryResumes(t *testing.T) {
 		t.Fatal("the cut is not told")
 	}
 	if n := soleRelay(t, a).Blobs; n != 1 {
-		t.Errorf("%d blobs are owed after the cut", n)
+		t.Errorf("%d blobs are queued after the cut", n)
 	}
 	var stored atomic.Int64
 	h.set(nil, func(r *http.Response) error {
@@ -192,7 +192,7 @@ func TestOneBlobTooLarge(t *testing.T) {
 	}
 	syncFails(t, d, "blob_too_large")
 	if r := soleRelay(t, d); r.Blobs != 1 || h.puts.Load() < small {
-		t.Errorf("%d blobs are owed, %d chunks were sent", r.Blobs, h.puts.Load())
+		t.Errorf("%d blobs are queued, %d chunks were sent", r.Blobs, h.puts.Load())
 	}
 }
 
@@ -214,7 +214,7 @@ func TestForgottenDuringDelivery(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := soleRelay(t, d).Blobs; n != 1 {
-		t.Errorf("%d blobs are owed, want the one", n)
+		t.Errorf("%d blobs are queued, want the one", n)
 	}
 }
 
@@ -227,7 +227,7 @@ func TestDeletedBlobLeavesTheQueue(t *testing.T) {
 	}
 	syncAll(t, d)
 	if r := soleRelay(t, d); r.Blobs != 0 || h.puts.Load() != 0 {
-		t.Errorf("%d owed, %d chunks sent", r.Blobs, h.puts.Load())
+		t.Errorf("%d queued, %d chunks sent", r.Blobs, h.puts.Load())
 	}
 }
 
@@ -247,7 +247,7 @@ func TestDamagedChunkDoesNotCountAsSynced(t *testing.T) {
 	}
 	syncFails(t, d, m.BlobID, "damaged")
 	if queued := soleRelay(t, d).Blobs; queued != 1 {
-		t.Errorf("%d files are owed, want only the damaged one", queued)
+		t.Errorf("%d files are queued, want only the damaged one", queued)
 	}
 	if err := os.WriteFile(path, sealed, 0o600); err != nil {
 		t.Fatal(err)

@@ -101,11 +101,11 @@ func TestDeviceBlobs(t *testing.T) {
 	}
 	wantDevice(t, "not here", deviceIn(t, two, "", "fetch", blob), cmdline.ExitFailed, "^$", "")
 	if n := statusOf(t, one).Relays[0].Blobs; n != 1 {
-		t.Errorf("%d blobs owed", n)
+		t.Errorf("%d blobs queued", n)
 	}
 	mustDevice(t, one, "", "sync")
 	if n := statusOf(t, one).Relays[0].Blobs; n != 0 {
-		t.Errorf("%d blobs owed", n)
+		t.Errorf("%d blobs queued", n)
 	}
 	mustDevice(t, two, "", "sync")
 	to := filepath.Join(t.TempDir(), "copy")

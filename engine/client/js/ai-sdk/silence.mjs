@@ -1,7 +1,8 @@
 // Tells a dead worker from one that is only cut off for a moment (R4330 to R4332).
 //
-// A worker publishes a heartbeat ten times in `interruptAfter`, and all waits here count in those intervals.
-// No two machines' clocks are compared: the relay says how old a session's last event is.
+// A worker publishes a heartbeat ten times in `interruptAfter`, and all waits here are multiples of
+// that interval. No two machines' clocks are compared: the relay says how old a session's last
+// event is.
 import { childOf, sleep } from "./signals.mjs";
 import { demand, isClosed, lookUp } from "./wire.mjs";
 

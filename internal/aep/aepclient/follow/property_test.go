@@ -213,7 +213,8 @@ func (w *world) begin(o Options) (*run, *collector) {
 	w.tb.Helper()
 	c := newCollector()
 	o.Relay = at(w.tb, w.proxy.addr)
-	// Nothing is cut until the first event has come: without All it is not owed.
+	// Nothing is cut until the first event has come: without All the client need not
+	// get it.
 	w.proxy.calm.Store(true)
 	r := startFollow(w.tb, o, c)
 	poll.Until(w.tb, "a first event", func() bool {

@@ -14,9 +14,9 @@ const (
 	quickPing = 4 * time.Second
 )
 
-// Patience is how long the relay may be silent while it owes a confirmation (R3321). A relay that
-// holds a publisher back may be silent too, so the time doubles whenever it runs out. The zero
-// value is ready for use, by one goroutine.
+// Patience is how long the relay may be silent while a confirmation is outstanding (R3321). A
+// relay that holds a publisher back may be silent too, so the time doubles whenever it runs out.
+// The zero value is ready for use, by one goroutine.
 type Patience struct {
 	first time.Duration // replaces firstPatience in tests
 	reply transport.Patience

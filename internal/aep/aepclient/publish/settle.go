@@ -4,17 +4,17 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// lineError is an error frame and the line of its flight that it refuses.
+// lineError is an error frame and the line of its sub-batch that it refuses.
 type lineError struct {
 	*message
 	line int // index in the batch, or noLine
 }
 
-// noLine marks an error that names no line of its flight.
+// noLine marks an error that names no line of its sub-batch.
 const noLine = -1
 
-// settle completes the flights that a pong confirms, up to the first line that is
-// refused for now (PUBLISH-4).
+// settle completes the sub-batches that a pong confirms, up to the first line that
+// is refused for now (PUBLISH-4).
 func (s *stream) settle(r settled) error {
 	if onCursor := s.o.Socket.OnCursor; onCursor != nil && r.cursor != "" {
 		onCursor(r.cursor)
@@ -91,7 +91,7 @@ func firstTemporary(errs []lineError) (first lineError, found bool) {
 	return first, found
 }
 
-// count counts the lines of a confirmed flight and reports the refused ones. It
+// count counts the lines of a confirmed sub-batch and reports the refused ones. It
 // skips the errors of later lines, which are sent again.
 func (s *stream) count(f subBatch, errs []lineError) error {
 	var strict error
@@ -136,8 +136,8 @@ func (s *stream) count(f subBatch, errs []lineError) error {
 	return strict
 }
 
-// advance reports a flight whose lines are accepted or refused. It does not wait for
-// the batch's end, which a rate limit may put minutes away.
+// advance reports a sub-batch whose lines are accepted or refused. It does not wait
+// for the whole batch's end, which a rate limit may put minutes away.
 func (s *stream) advance(f subBatch) {
 	s.tooLongCloses = 0
 	s.settledBytes = max(s.settledBytes, f.batch.offset+int64(f.batch.lines[f.to-1].end))

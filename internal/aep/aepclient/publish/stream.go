@@ -26,7 +26,7 @@ const (
 	maxTooLongCloses = 3
 )
 
-// flight is part of a batch that is sent together, followed by a ping.
+// subBatch is the lines of a batch that are sent together and followed by one ping.
 type subBatch struct {
 	batch *batch
 	span
@@ -191,7 +191,7 @@ func (s *stream) serve(ctx context.Context, conn *socketConn, stall *transport.W
 		err = client.WithAskedWait(err, conn.retryMillis)
 	}()
 	s.requeue()
-	// The relay's rate is not known yet, so the first flights have one line.
+	// The relay's rate is not known yet, so the first sub-batches have one line.
 	s.window = transport.NewWindow[subBatch](1)
 	done, err = s.drive(ctx, conn, in)
 	isSilent := conn.wire.Watchdog.Fired()
@@ -239,7 +239,7 @@ func (s *stream) pingInterval() time.Duration {
 	return quickPing
 }
 
-// requeue moves unconfirmed flights to the front of the queue, after the events
+// requeue moves unconfirmed sub-batches to the front of the queue, after the events
 // that renew claims.
 func (s *stream) requeue() {
 	s.takeBack()
@@ -252,8 +252,8 @@ func (s *stream) requeue() {
 	}
 }
 
-// recall moves the flights under way to the front of the queue. Their pongs, and
-// the errors before those, are then ignored.
+// takeBack moves the unconfirmed sub-batches to the front of the queue. Their
+// pongs, and the errors before those, are then ignored.
 func (s *stream) takeBack() {
 	var again []subBatch
 	for _, sent := range s.window.TakeUnconfirmed() {
@@ -316,7 +316,7 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 	}
 }
 
-// hasRoom reports whether another flight may be sent.
+// hasRoom reports whether another sub-batch may be sent.
 func (s *stream) hasRoom() bool {
 	if s.oneByOne || s.limit.isRecent() {
 		return len(s.window.Unconfirmed) == 0

@@ -7,15 +7,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/pairing"
 )
 
-// mergePairs leaves out each session that only reports if an adapter publishes the
-// same one. The adapter's latest session gets what the twin has used beyond all of
-// them (R1246). A twin of another owner stays apart (R1747). It keeps the order, and
-// changes none of its arguments.
+// mergePairs shows a tool that reports through both an adapter and OpenTelemetry
+// only once: it leaves out each OpenTelemetry session that is paired with an
+// adapter's sessions. The latest of those gets the usage that OpenTelemetry reports
+// beyond their sum (R1246). An OpenTelemetry session of another owner stays separate
+// (R1747). mergePairs keeps the order, and changes none of its arguments.
 func mergePairs(all []*Session) (kept []*Session) {
 	type pair struct {
 		otel, latest *Session
 		part         uint32 // of latest
-		counted      Usage  // by the adapter's sessions, in the twin's currency
+		counted      Usage  // by the adapter's sessions, in otel's currency
 	}
 	pairs := map[key]*pair{}
 	for _, s := range all {

@@ -80,7 +80,8 @@ func (v *View) Outage(text string) { v.outage, v.arriving = text, nil }
 // Rows returns the rows, which are shared and immutable, the most urgent first.
 func (v *View) Rows() []*Session { return slices.SortedFunc(maps.Values(v.rows), byUrgency) }
 
-// Shown is Rows with each pair of twins as one row (R1246).
+// Shown is Rows with an adapter's session and its paired OpenTelemetry session as
+// one row (R1246).
 func (v *View) Shown() []*Session { return mergePairs(v.Rows()) }
 
 // byUrgency puts first who has waited longest. Other sessions go by project and

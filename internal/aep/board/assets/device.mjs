@@ -115,7 +115,7 @@ export async function endDevice() {
 	await Promise.race([ended, new Promise((resolve) => setTimeout(resolve, endWithin))]);
 }
 
-/** Ends the device if its token is no longer kept. */
+/** Ends this device's notifications if the token that registered it is no longer kept, as after a sign-out. */
 export async function endSignedOutDevice() {
 	if (savedDevice()?.token !== keptToken()) await endDevice();
 }

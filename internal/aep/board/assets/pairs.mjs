@@ -1,6 +1,6 @@
-// A tool can report through an adapter and through OpenTelemetry at once. The
-// page shows its two sessions as one, and counts their usage once (R1246),
-// unless the otel has another owner.
+// A tool can report through an adapter and through OpenTelemetry at once. The page
+// shows its two sessions as one, and counts their usage once (R1246), unless the
+// OpenTelemetry session has another owner.
 
 import { rows } from "./rows.mjs";
 import { onlyReports, placeKey, reportedSuffix } from "./wire.mjs";
@@ -10,7 +10,7 @@ import { onlyReports, placeKey, reportedSuffix } from "./wire.mjs";
 const maxPart = 2 ** 32 - 1;
 
 /**
- * Returns a row's otel, and which part of it the row is: an ended session goes on as ID.2.
+ * Returns the row of the paired OpenTelemetry session, and which part of that session the given row is: an ended session goes on as ID.2.
  * This repeats the relay's rule, which is in Go's package pairing (R2650).
  * @param {Row} row @param {Map<string, Row>} all @returns {[Row | undefined, number]}
  */
@@ -22,7 +22,7 @@ function otelRowOf({ session, fleet }, all) {
 	return !exact && part >= 2 && part <= maxPart ? [find(id), part] : [exact, 1];
 }
 
-/** Returns the latest part's usage, with what the otel has used beyond all parts. @param {Row} latest @param {Row[]} parts @param {Row} otel @returns {Usage} */
+/** Returns the latest part's usage, with what OpenTelemetry reports beyond all parts. @param {Row} latest @param {Row[]} parts @param {Row} otel @returns {Usage} */
 function usageOf({ usage: own = {} }, parts, { usage: reported = {} }) {
 	/** @param {"input_tokens" | "output_tokens" | "cost"} name @param {Row[]} counted */
 	const sum = (name, counted) => (own[name] ?? 0) + Math.max(counted.reduce((rest, { usage }) => rest - (usage?.[name] ?? 0), reported[name] ?? 0), 0);

@@ -88,7 +88,7 @@ func (w *writer) answer(e event) error {
 	return w.ledger.enter(d.id, number(e.Payload.Cursor), true)
 }
 
-// crowd is what several writers do in one life.
+// writerGroup is what several writers do in one life.
 type writerGroup struct {
 	wg sync.WaitGroup
 

@@ -66,14 +66,14 @@ func TestExpired(t *testing.T) {
 	wantRun(t, "case 39, replayed", whole(t, p.Addr, 2), 2, 2)
 }
 
-// TestStalled: hard case 38: subscribers that read nothing, or little, while
-// up to 100,000 events flow. All are acknowledged, the relay's memory stays far below
-// what the subscribers are owed together, and another reader gets everything. Those
-// that read little see no unreported gap, and the at_least_once one gets every
+// TestStalled: hard case 38: subscribers that read nothing, or little, while up to
+// 100,000 events flow. All are acknowledged, the relay's memory stays far below the
+// sum of the subscribers' undelivered events, and another reader gets everything.
+// Those that read little see no unreported gap, and the at_least_once one gets every
 // event in the end.
 func TestStalled(t *testing.T) {
 	const stalled = 20
-	// At either size, far more is owed than the relay has memory.
+	// At either size, far more is undelivered than the relay has memory.
 	rounds, events, padBytes := slow.Size(30, 100), slow.Size(100, 1000), slow.Size(4000, 200)
 	p := start(t, t.TempDir(), "SLUICE_SEND_BUFFER=16384", "AEPWS_ACK_TIMEOUT_MS=3600000")
 	small := relaytest.WSOptions{RecvBytes: 4096}
@@ -106,9 +106,9 @@ func TestStalled(t *testing.T) {
 		t.Fatal(err)
 	}
 	unsent := int64(2 * stalled * rounds * events * padBytes)
-	t.Logf("at most %d MiB of memory, %d MiB were owed", peak>>20, unsent>>20)
+	t.Logf("at most %d MiB of memory, %d MiB were unsent", peak>>20, unsent>>20)
 	if peak > 512<<20 || unsent < peak+256<<20 {
-		t.Errorf("B60: %d bytes of memory, %d owed", peak, unsent)
+		t.Errorf("B60: %d bytes of memory, %d unsent", peak, unsent)
 	}
 	for careful.n < last {
 		careful.take(t)
@@ -141,9 +141,9 @@ func (s *slowReader) take(t *testing.T) {
 	s.dropped += e.Delivery.Dropped
 }
 
-// TestTooSlow: B60: what a subscriber is owed leaves the log before it reads: its
-// subscription expires with its last cursor, from which it goes on with a gap that
-// it is told of.
+// TestTooSlow: B60: a subscriber's undelivered events leave the log before it
+// reads: its subscription expires with its last cursor, from which it goes on with
+// a gap that it is told of.
 func TestTooSlow(t *testing.T) {
 	p := start(t, t.TempDir(), "SLUICE_SEND_BUFFER=16384", "AEPWS_RETENTION_EVENTS=100", "AEPWS_ACK_TIMEOUT_MS=3600000")
 	slow := joinWith(t, p.Addr, "slow", relaytest.WSOptions{RecvBytes: 4096})

@@ -105,7 +105,7 @@ func (l *ledger) top() int64 {
 	return l.highest
 }
 
-// crowd is several goroutines that publish until no answer comes any more.
+// writerGroup is several goroutines that publish until no answer comes any more.
 type writerGroup struct {
 	wg sync.WaitGroup
 

@@ -21,8 +21,8 @@ const (
 	insertQueuedAs = "INSERT OR IGNORE INTO owed (relay, hlc, change, seed, ack, tries) "
 )
 
-// carryTables is the part of format version 2 for deferred events that a relay
-// is owed. Version 1 kept them in owed_later until they were applied. The table
+// carryTables is the part of format version 2 for deferred events that are queued
+// for a relay. Version 1 kept them in owed_later until they were applied. The table
 // stays for a released process that still has the file open.
 const carryTables = insertCarried + ` AND hlc IN (SELECT hlc FROM owed_later);
 ` + insertQueuedAs + `SELECT relay, hlc, 0, 0, 0, 0 FROM owed_later JOIN outbox USING (hlc) WHERE schema = 0;
@@ -31,8 +31,8 @@ UPDATE relays SET owed = (SELECT count(*) FROM owed o WHERE o.relay = relays.id 
 UPDATE state SET outbox = (SELECT count(*) FROM outbox), unsealed = (SELECT count(*) FROM outbox WHERE envelope IS NULL);
 `
 
-// carryDeferred owes a relay the deferred events. Their author may be gone, and
-// this device may never be able to apply them.
+// carryDeferred queues the deferred events for a relay. Their author may be gone,
+// and this device may never be able to apply them.
 func (t *tx) carryDeferred(l *relayState) error {
 	n, err := t.Change(insertCarried)
 	if err != nil {

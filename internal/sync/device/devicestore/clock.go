@@ -150,7 +150,7 @@ func (t *tx) rewrite(now time.Time, where string, args ...any) (change int64, er
 	return change, t.publish(r, &r, now)
 }
 
-// dequeue stops owing the events that meet an SQL condition.
+// dequeue removes the entries that meet an SQL condition from the relays' queues.
 func (t *tx) dequeue(where string, args ...any) error {
 	n, err := t.Change("DELETE FROM owed WHERE "+where, args...)
 	if err != nil || n == 0 {
@@ -164,9 +164,9 @@ func (t *tx) dequeue(where string, args ...any) error {
 	return errors.Join(err, t.pruneOutbox())
 }
 
-// Release records that the events up to an id are about to be pushed to a relay,
-// so that CheckClock leaves them alone. It reports false if the relay is no
-// longer owed that event: another process may have restamped it.
+// Release records that the events up to an id are about to be pushed to a relay, so
+// that CheckClock leaves them alone. It reports false if that event is no longer
+// queued for the relay: another process may have restamped it.
 func (s *Store) Release(relay int64, id string) (queued bool, err error) {
 	err = s.write(func(t *tx) error {
 		err := t.Row("SELECT count(*) FROM owed WHERE relay = ? AND hlc = ?", []any{relay, id}, &queued)

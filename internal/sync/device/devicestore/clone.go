@@ -34,8 +34,8 @@ func (in *pageTx) detectClone(e *Event) error {
 	return in.reissueAfter(h, lost)
 }
 
-// reissueAfter stores an edit under the tick that follows h, so that later
-// edits still win, and owes it to every relay.
+// reissueAfter stores an edit under the tick that follows h, so that later edits
+// still win, and queues it for every relay.
 func (t *tx) reissueAfter(h synccrypt.HLC, e *Event) error {
 	h, err := synccrypt.Tick(h, time.Time{}, t.device)
 	if err != nil {
@@ -53,8 +53,8 @@ const selectDisplaced = `SELECT r.tbl, r.id, r.deleted, r.data, r.schema FROM ow
 	CROSS JOIN rows r ON r.change = o.change AND r.hlc = o.hlc
 	WHERE o.relay = ? AND o.hlc = ? AND NOT (r.tbl = ? AND r.id = ? AND r.data IS ?)`
 
-// displacedBy returns the locally written row that the relay is owed under the
-// event's id, or nil if there is none or the event is that row.
+// displacedBy returns the locally written row that is queued for the relay under
+// the event's id, or nil if there is none or the event is that row.
 func (in *pageTx) displacedBy(e *Event, ours bool) (*Event, error) {
 	queued, found := in.queued[e.ID]
 	if !found || (queued.seed && !ours) || e.Defer == Unknown {

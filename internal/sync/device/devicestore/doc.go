@@ -13,13 +13,14 @@
 // connection under SQLite's lock; reads use another and do not wait for writes.
 // Lock order: Store.mu, then sqldb.DB's lock.
 //
-// A local event stays in outbox until every relay has it. A relay is "owed" the
-// events that it still needs. The table owed has an entry per relay and event:
-// ack is 0 until the push, then the number of the acknowledgement until a pull
-// returns the event. A new or wiped relay is owed every current row. Such an
-// entry, a seed, only refers to the row's change number, so one statement can
-// create 100,000 of them. Deferred events that such a relay needs are copied
-// into outbox.
+// A local event stays in outbox until every relay has it. Each relay has a queue of
+// the events that it still needs. The queues are in the table "owed", with one
+// entry per relay and event. An entry's ack is 0 while the event is unsent. After
+// the push it is the number of the acknowledgement, until a pull returns the event
+// and the entry is deleted. Every current row is queued for a new or wiped relay.
+// Such an entry, called a seed, only refers to the row's change number, so one
+// statement can create 100,000 of them. Deferred events that such a relay needs are
+// copied into outbox.
 //
 // Invariants:
 //
@@ -32,9 +33,9 @@
 //     event written here. It goes below shared_hlc only together with a new
 //     installation id (D21 to D23), so no relay sees one event id for two
 //     edits.
-//   - DEVICESTORE-4: an owed entry is either a seed, matching a row's change
-//     number and HLC, or has its event in outbox. Every event in outbox is owed
-//     to some relay.
+//   - DEVICESTORE-4: a queue entry is either a seed, matching a row's change
+//     number and HLC, or has its event in outbox. Every event in outbox is queued
+//     for some relay.
 //   - DEVICESTORE-5: an event counts as delivered only once a pull returns it.
 //     An acknowledgement is not enough: the relay may be restored from an
 //     earlier backup, which no cursor would reveal.

@@ -52,7 +52,7 @@ func TestEndDrain(t *testing.T) {
 		t.Errorf("%+v, %+v", ra, rb)
 	}
 	if got := unsentIDs(t, s, b); !slices.Equal(got, []string{x, y}) {
-		t.Errorf("the other relay is owed %v", got)
+		t.Errorf("the other relay's queue has %v", got)
 	}
 }
 
@@ -129,13 +129,13 @@ func TestEndDrainMany(t *testing.T) {
 		t.Errorf("%d again, %d withheld", again, withheld)
 	}
 	if got := len(unsentIDs(t, s, a)); got != n {
-		t.Errorf("owed %d", got)
+		t.Errorf("queued %d", got)
 	}
 }
 
-// D35, case 7: a relay that is forgotten is owed each current row once,
-// tombstones too, and what the outbox owes it; late acknowledgements of before
-// count for nothing.
+// D35, case 7: a relay that is forgotten gets each current row once, tombstones
+// too, and its events in the outbox; late acknowledgements of before count for
+// nothing.
 func TestForget(t *testing.T) {
 	s := fresh(t)
 	a, b := addRelay(t, s, "http://a"), addRelay(t, s, "http://b")
@@ -211,7 +211,7 @@ func TestRekey(t *testing.T) {
 	ack(t, s, a, x)
 	pull(t, s, a, deferredAt(0, 2, "z", Unknown), upsert(hlcAt(time.Second, 0, "dev-b"), "p", "2"))
 	wantErr(t, "closed", s.SetClosed(a, "owner-1", true), nil)
-	wantErr(t, "lane", s.SetBackoff(a, true, Backoff{noon, "410", 1}), nil)
+	wantErr(t, "back-off", s.SetBackoff(a, true, Backoff{noon, "410", 1}), nil)
 	clock, before := must(s.state())(t).lastHLC, must(s.Stats())(t)
 	wantErr(t, "rekey", s.Rekey("owner-1", "owner-2"), nil)
 	verify(t, s)
@@ -293,7 +293,7 @@ func TestPurge(t *testing.T) {
 	purge("one relay has it", all, 0, 0)
 	back(t, s, b, hlcs[1:]...)
 	purge("too young", noon, 0, 0)
-	purge("one of whose row an older event is owed", all, 1, 1)
+	purge("one of whose row an older event is queued", all, 1, 1)
 	wantRow(t, s, "1", "")
 	wantRow(t, s, "2", "none")
 	back(t, s, b, hlcs[0])

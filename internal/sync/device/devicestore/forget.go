@@ -9,10 +9,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// Forget resets the relay's cursor, account and acknowledgements in one
-// transaction (D35). The relay is then owed every row, tombstone and blob, in
-// addition to its events in the outbox. If its generation has already changed,
-// Forget does nothing and reports false.
+// Forget resets the relay's cursor, account and acknowledgements in one transaction
+// (D35). Every row, tombstone and blob is then queued for the relay, in addition to
+// its events in the outbox. If its generation has already changed, Forget does
+// nothing and reports false.
 func (s *Store) Forget(id, generation int64, now time.Time) (forgotten bool, err error) {
 	err = s.write(func(t *tx) error {
 		l, err := t.relayByID(id)
@@ -52,11 +52,11 @@ func (t *tx) forget(l *relayState) error {
 }
 
 // Rekey switches the device to a new owner in one transaction (D39). It forgets
-// every relay, queues the old owner for closing at each, and clears the old
-// owner's outbox, seen set and compaction queue. Rows, clock and deferred
-// events remain, and the latter are owed to every relay under the new owner
-// (D25). Errors: ErrOwnerChanged if the owner is not from, ErrTooMany if a
-// relay has MaxOldOwners still to close, ErrInvalid.
+// every relay, queues the old owner for closing at each, and clears the old owner's
+// outbox, seen set and compaction queue. Rows, clock and deferred events remain,
+// and the latter are queued for every relay under the new owner (D25). Errors:
+// ErrOwnerChanged if the owner is not from, ErrTooMany if a relay has MaxOldOwners
+// still to close, ErrInvalid.
 func (s *Store) Rekey(from, to string) error {
 	if !ownerForm().MatchString(to) || from == to {
 		return fmt.Errorf("%w: owner of %d bytes, or the same", ErrInvalid, len(to))

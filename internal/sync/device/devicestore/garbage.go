@@ -64,9 +64,9 @@ func (t *tx) noteSkipped(e *Event) error {
 	return t.noteOutcome(&winner, e.Data)
 }
 
-// noteOutcome queues the chunks of the losing version of a manifest row. It owes
-// the winner's chunks again: a device that saw the loser may have deleted them
-// (D54).
+// noteOutcome queues the chunks of the losing version of a manifest row for
+// deletion. It also queues the winner's chunks for upload again: a device that saw
+// the loser may have deleted them (D54).
 func (t *tx) noteOutcome(winner *Row, loser []byte) error {
 	if m, err := synccrypt.DecodeManifest(loser); err == nil {
 		if err := t.discard(&m); err != nil {
@@ -147,9 +147,10 @@ func (s *Store) ChunkUses(hashes []string) (map[string]Use, error) {
 	})
 }
 
-// Collected removes entries from a relay's queue. The relay is owed those of
-// their attachments that exist now: one may have returned during the deletion.
-// Errors: ErrNoRelay.
+// Collected removes entries from a relay's queue of chunks to delete. Those of
+// their attachments that exist now are queued for upload to the relay, because an
+// attachment may have been restored while its chunks were being deleted. Errors:
+// ErrNoRelay.
 func (s *Store) Collected(relay int64, list []Garbage) error {
 	if len(list) == 0 {
 		return nil

@@ -143,7 +143,7 @@ func (k *killed) examine(t *testing.T, path string) {
 	}
 	for id := range k.written {
 		if !queued[id] && len(queued) < MaxPageEvents {
-			t.Fatalf("%s is not owed", id)
+			t.Fatalf("%s is not queued", id)
 		}
 	}
 }

@@ -426,7 +426,7 @@ func (c *trial) compare() {
 			}
 			got = append(got, fmt.Sprint(p.ID, p.Key.ID, data))
 		}
-		same("owed", got, want)
+		same("queued", got, want)
 		v := relay(c.t, s, id)
 		same("relay", fmt.Sprint(v.Cursor, v.Generation, v.Unseen, withheld[id]), fmt.Sprint(r.cursor, r.generation, unseen, r.withheld))
 		same("streams", must(s.Purges(id, 0))(c.t), slices.Sorted(maps.Keys(r.streams)))

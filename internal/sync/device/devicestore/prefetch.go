@@ -19,9 +19,9 @@ var (
 		"SELECT r.tbl, r.id, r.change, r.hlc, r.deleted FROM k CROSS JOIN rows r ON r.tbl = k.tbl AND r.id = k.id"
 )
 
-// prefetch reads, for a page, the ids already seen, the relay's owed
-// entries and the rows to be changed. The rows and ids stay current for the
-// rest of the transaction; an owed entry may be deleted before it is settled.
+// prefetch reads, for a page, the ids already seen, the relay's queue entries and
+// the rows to be changed. The rows and ids stay current for the rest of the
+// transaction; a queue entry may be deleted before it is settled.
 func (in *pageTx) prefetch(events []Event) error {
 	in.had = make(map[string]bool, len(events))
 	in.known = make(map[Key]Row, len(events))
@@ -60,7 +60,7 @@ func (in *pageTx) prefetch(events []Event) error {
 	return nil
 }
 
-// prefetchQueued reads owed entries. args is the relay followed by event ids.
+// prefetchQueued reads queue entries. args is the relay followed by event ids.
 func (in *pageTx) prefetchQueued(args []any) error {
 	if in.relay.unsent+in.relay.unseen == 0 {
 		return nil

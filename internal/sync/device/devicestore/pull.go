@@ -77,11 +77,11 @@ func (e *Event) examine(now time.Time) (ahead bool, err error) {
 
 var errStale = errors.New("stale")
 
-// ApplyPage applies a page and stores its cursor in one transaction (D32), if
-// the relay's cursor and generation still match. It skips events already seen
-// and applies those newer than their row (DEVICESTORE-6). The clock advances to
-// events that are not from the future (D20). The relay is no longer owed the
-// events that it returned. Errors: ErrDeferredFull, ErrInvalid, ErrNoRelay.
+// ApplyPage applies a page and stores its cursor in one transaction (D32), if the
+// relay's cursor and generation still match. It skips events already seen and
+// applies those newer than their row (DEVICESTORE-6). The clock advances to events
+// that are not from the future (D20). The events that the relay returned leave its
+// queue. Errors: ErrDeferredFull, ErrInvalid, ErrNoRelay.
 func (s *Store) ApplyPage(id int64, p Page, now time.Time) (Applied, error) {
 	if len(p.Events) > MaxPageEvents || len(p.Refused) > MaxPageEvents || len(p.Next) > MaxCursorBytes {
 		return Applied{}, fmt.Errorf("%w: page of %d events and %d refusals, cursor of %d bytes",
@@ -136,7 +136,7 @@ type pageTx struct {
 	lowest  string           // lowest id of a full seen set; lower ids would be trimmed
 	had     map[string]bool  // ids of the page that are in the seen set, or will be
 	fresh   []string         // ids to add to the seen set
-	queued  map[string]entry // the relay's owed entries for this page's events
+	queued  map[string]entry // the relay's queue entries for this page's events
 }
 
 // floor loads the state that the page's events are checked against.

@@ -16,7 +16,7 @@ const selectPurgeable = `SELECT change, tbl, id FROM rows INDEXED BY rows_tombst
 	AND NOT EXISTS (SELECT 1 FROM deferred d WHERE d.tbl = rows.tbl AND d.id = rows.id)
 	ORDER BY hlc LIMIT ?`
 
-// Purge deletes up to limit tombstones that predate earlier and are owed to no
+// Purge deletes up to limit tombstones that predate earlier and are queued for no
 // relay, oldest first. A limit outside 1..MaxListCount means MaxListCount. It
 // queues each row's stream for compaction at every relay (D36), and stops early
 // when that queue reaches MaxPurges. stream must not call the store.

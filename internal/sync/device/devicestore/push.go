@@ -8,7 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// entry is a row of owed: an event to push to a relay, or to see in a pull.
+// entry is an entry of a relay's queue, a row of the table "owed": an event to push
+// to a relay, or to see in a pull.
 type entry struct {
 	relay int64
 	hlc   string
@@ -38,8 +39,8 @@ func (t *tx) settle(e entry) error {
 	return t.dropEvent(e.hlc)
 }
 
-// deleteEvent forces a lookup per relay. SQLite's own join order would scan all
-// of owed.
+// deleteEvent forces a lookup per relay. SQLite's own join order would scan all of
+// the table "owed".
 const deleteEvent = `DELETE FROM outbox WHERE hlc = ? AND NOT EXISTS (
 	SELECT 1 FROM relays r CROSS JOIN owed o ON o.relay = r.id AND o.hlc = outbox.hlc) RETURNING envelope IS NULL`
 
@@ -183,16 +184,17 @@ const selectPending = `SELECT o.hlc, coalesce(b.tbl, r.tbl), coalesce(b.id, r.id
 			WHERE o.relay = ? AND o.ack = 0 AND o.hlc > ? AND (NOT ? OR coalesce(b.deleted, r.deleted))
 			ORDER BY o.hlc LIMIT ?`
 
-// Selection narrows down the events that Owed returns. The zero value selects all.
+// Selection narrows down the events that Unsent returns. The zero value selects
+// all.
 type Selection struct {
 	After     string // only events with a greater id
 	Deletions bool   // only deletions
 }
 
-// Owed returns unacknowledged events for the relay, in id order (D31): at most
-// maxCount events and maxBytes of envelopes, but always the first event. A
-// maxCount outside 1..MaxPageEvents means MaxPageEvents. The sizes of unsealed
-// events are estimated.
+// Unsent returns unacknowledged events for the relay, in id order (D31): at most
+// maxCount events and maxBytes of envelopes, but always the first event. A maxCount
+// outside 1..MaxPageEvents means MaxPageEvents. The sizes of unsealed events are
+// estimated.
 func (s *Store) Unsent(id int64, from Selection, maxCount int, maxBytes int64) (queued []Pending, err error) {
 	if maxCount < 1 || maxCount > MaxPageEvents {
 		maxCount = MaxPageEvents
@@ -221,9 +223,9 @@ func (s *Store) Unsent(id int64, from Selection, maxCount int, maxBytes int64) (
 	return queued, nil
 }
 
-// Acknowledge records that the relay has stored events (D31). They are kept
-// until a pull returns them, because the relay may be restored from a backup
-// (DEVICESTORE-5). It ignores ids that are not owed, and does nothing if the
+// Acknowledge records that the relay has stored events (D31). They are kept until a
+// pull returns them, because the relay may be restored from a backup
+// (DEVICESTORE-5). It ignores ids that are not queued, and does nothing if the
 // relay's generation has changed.
 func (s *Store) Acknowledge(id, generation int64, ids []string) error {
 	if len(ids) > MaxPageEvents {

@@ -90,13 +90,13 @@ func TestDelivery(t *testing.T) {
 	steps := []struct {
 		name   string
 		do     func()
-		a, b   string // owed
+		a, b   string // queued
 		unseen string
 		outbox int64
 	}{
 		{"written", func() {}, x + y, x + y, "0 0", 2},
 		{"a acknowledges one", func() { ack(t, s, a, x) }, y, x + y, "1 0", 2},
-		{"again, and what it is not owed", func() { ack(t, s, a, x, hlcAt(0, 9, "dev-x")) }, y, x + y, "1 0", 2},
+		{"again, and what is not queued", func() { ack(t, s, a, x, hlcAt(0, 9, "dev-x")) }, y, x + y, "1 0", 2},
 		{"a acknowledges the other", func() { ack(t, s, a, y) }, "", x + y, "2 0", 2},
 		{"a gives both back", func() { back(t, s, a, x, y) }, "", x + y, "0 0", 2},
 		{"b acknowledges", func() { ack(t, s, b, x, y) }, "", "", "0 2", 2},
@@ -134,8 +134,8 @@ func TestGivenBackUnacknowledged(t *testing.T) {
 	}
 }
 
-// D31: a new relay is owed each current row once, tombstones too, from the
-// outbox what is there, and nothing that was replaced since.
+// D31: a new relay gets each current row once, tombstones too, from the outbox what
+// is there, and nothing that was replaced since.
 func TestAddRelay(t *testing.T) {
 	s := fresh(t)
 	x := put(t, s, "x", "1").HLC
@@ -157,14 +157,15 @@ func TestAddRelay(t *testing.T) {
 	y2 := put(t, s, "y", "2").HLC
 	for _, id := range []int64{a, b} {
 		if got := unsentIDs(t, s, id); slices.Contains(got, y) || !slices.Contains(got, y2) || len(got) != 4 {
-			t.Errorf("relay %d is owed %v", id, got)
+			t.Errorf("relay %d has queued %v", id, got)
 		}
 	}
 	verify(t, s)
 }
 
-// What a new or wiped relay is owed of a row that another relay then has a
-// newer event of: that event, since nobody else may bring it there. Covers D31.
+// If a row is queued for a new or wiped relay and another relay then delivers a
+// newer event of it, that event is queued instead, since nobody else may bring it
+// there. Covers D31.
 func TestSeedFollowsItsRow(t *testing.T) {
 	s := fresh(t)
 	put(t, s, "x", "1")
@@ -175,7 +176,7 @@ func TestSeedFollowsItsRow(t *testing.T) {
 	for id, want := range map[int64]string{a: "", b: newer, c: newer} {
 		got := must(s.Unsent(id, Selection{}, 0, 1<<20))(t)
 		if want == "" && len(got) != 0 || want != "" && (len(got) != 1 || got[0].ID != want || string(got[0].Data) != "2") {
-			t.Errorf("relay %d is owed %+v, want %s", id, got, want)
+			t.Errorf("relay %d has queued %+v, want %s", id, got, want)
 		}
 	}
 	pull(t, s, b, upsert(newer, "x", "2"))
@@ -216,11 +217,11 @@ func TestRelays(t *testing.T) {
 		_, err := s.Relay(r.ID)
 		wantErr(t, "relay", err, ErrNoRelay)
 		_, err = s.Unsent(r.ID, Selection{}, 1, 1)
-		wantErr(t, "owed", err, ErrNoRelay)
+		wantErr(t, "queued", err, ErrNoRelay)
 		_, err = s.ApplyPage(r.ID, Page{Generation: 1, Next: "x"}, noon)
 		wantErr(t, "page", err, ErrNoRelay)
 		wantErr(t, "acknowledge", s.Acknowledge(r.ID, 1, []string{own}), ErrNoRelay)
-		wantErr(t, "lane", s.SetBackoff(r.ID, true, Backoff{}), ErrNoRelay)
+		wantErr(t, "back-off", s.SetBackoff(r.ID, true, Backoff{}), ErrNoRelay)
 		wantErr(t, "refuse", s.Refuse(r.ID), ErrNoRelay)
 		wantErr(t, "delivered", s.BlobDelivered(r.ID, "blob"), ErrNoRelay)
 	}
@@ -257,7 +258,7 @@ func TestRelaySettings(t *testing.T) {
 	wantErr(t, "many ids", s.Acknowledge(id, 1, make([]string, MaxPageEvents+1)), ErrInvalid)
 }
 
-// Blobs are owed to each relay until it has them, and again when it is new or
+// Blobs are queued for each relay until it has them, and again when it is new or
 // forgotten.
 func TestBlobs(t *testing.T) {
 	s := fresh(t)
@@ -265,7 +266,7 @@ func TestBlobs(t *testing.T) {
 	wantErr(t, "no id", s.QueueBlob(""), ErrInvalid)
 	for _, id := range []string{"one", "two", "gone"} {
 		must(s.Write(noon, Edit{Key: Key{BlobTable, id}, Data: []byte("{}")}))(t)
-		wantErr(t, "owe", errors.Join(s.QueueBlob(id), s.QueueBlob(id)), nil)
+		wantErr(t, "queue", errors.Join(s.QueueBlob(id), s.QueueBlob(id)), nil)
 	}
 	must(s.Write(noon, Edit{Key: Key{BlobTable, "gone"}, Data: nil}))(t)
 	f := func(what string, id int64, want ...string) {
@@ -275,7 +276,7 @@ func TestBlobs(t *testing.T) {
 			t.Errorf("%s: %v, want %v", what, got, want)
 		}
 	}
-	f("owed", a, "gone", "one", "two")
+	f("queued", a, "gone", "one", "two")
 	wantErr(t, "delivered", errors.Join(s.BlobDelivered(a, "one"), s.BlobDelivered(a, "one"), s.BlobDelivered(a, "gone")), nil)
 	f("delivered", a, "two")
 	f("new relay", addRelay(t, s, "http://b"), "one", "two")

@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// Lane is the back-off of pushes to or pulls from a relay (D34). The zero value
+// Backoff is the back-off of pushes to or pulls from a relay (D34). The zero value
 // means no back-off.
 type Backoff struct {
 	Until  time.Time
@@ -91,9 +91,8 @@ func haveRelay(c *sqldb.Conn, id int64) error {
 	return err
 }
 
-// AddRelay adds a relay that is owed every current row, tombstones too (D31),
-// and every blob. Errors: ErrRelayExists, ErrTooMany beyond MaxRelays,
-// ErrInvalid.
+// AddRelay adds a relay, and queues for it every current row, tombstones too (D31),
+// and every blob. Errors: ErrRelayExists, ErrTooMany beyond MaxRelays, ErrInvalid.
 func (s *Store) AddRelay(url string) (Relay, error) {
 	if err := checkURL(url); err != nil {
 		return Relay{}, err
@@ -142,7 +141,7 @@ func checkURL(url string) error {
 	return nil
 }
 
-// seedRelay owes the relay all rows, deferred events and blobs.
+// seedRelay queues all rows, deferred events and blobs for the relay.
 func (t *tx) seedRelay(l *relayState) error {
 	n, err := t.Change(seedRows, l.id)
 	if err != nil {
@@ -187,7 +186,7 @@ func (s *Store) RemoveRelay(url string) error {
 	})
 }
 
-// pruneOutbox deletes outbox events that no relay is owed, and recounts.
+// pruneOutbox deletes outbox events that are queued for no relay, and recounts.
 func (t *tx) pruneOutbox() error {
 	if err := t.Exec(`DELETE FROM outbox WHERE NOT EXISTS (
 		SELECT 1 FROM relays r CROSS JOIN owed o ON o.relay = r.id AND o.hlc = outbox.hlc)`); err != nil {

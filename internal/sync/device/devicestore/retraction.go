@@ -17,8 +17,9 @@ const RetractionTable = "sluice.retraction"
 const (
 	// maxRetractions bounds the retractions that a device obeys.
 	maxRetractions = 1000
-	// resend is the tries of an owed entry that an acknowledgement settles. The
-	// relay probably has the event behind our cursor, so no pull brings it back.
+	// resend is a special value of a queue entry's tries: the relay's acknowledgement
+	// alone removes such an entry. The relay probably has the event already, before our
+	// cursor, so no pull brings it back.
 	resend = -1
 
 	isRetraction = "tbl = '" + RetractionTable + "' AND deleted = 0"
@@ -115,7 +116,7 @@ func (s *Store) ApplyRetractions() error {
 			}
 		}
 		err = errors.Join(err, t.resendDeferred())
-		for _, r := range list { // after all the resends, which may have owed some
+		for _, r := range list { // after all the resends, which may have queued some
 			err = errors.Join(err, t.dequeue(inRange, r.First, r.Last))
 		}
 		t.retractionsChange = t.lastChange
@@ -123,7 +124,7 @@ func (s *Store) ApplyRetractions() error {
 	})
 }
 
-// resendPurged owes every relay the rows that a scrub may have purged: those
+// resendPurged queues for every relay the rows that a scrub may have purged: those
 // stamped since the repair, or backdated to just before it, that were here before
 // the retraction. A doubted row stays back, because it would undo the repair.
 func (t *tx) resendPurged(r retraction) error {
@@ -132,8 +133,8 @@ func (t *tx) resendPurged(r retraction) error {
 		resend, before(r.Since-1), r.change)
 }
 
-// resendDeferred owes every relay the events from the future, which a scrub may
-// have purged too. Their author doubts them then, and does not send them again.
+// resendDeferred queues for every relay the events from the future, which a scrub
+// may have purged too. Their author doubts them then, and does not send them again.
 func (t *tx) resendDeferred() error {
 	const wanted = " AND kind = 1 AND " + notPurged
 	if len(t.relays) == 0 {

@@ -34,8 +34,8 @@ func (s *Store) Retries(id int64) ([]Retry, error) {
 		})
 }
 
-// BeginRetry stores r's back-off. If r holds withheld events, they are queued
-// for one more push, and owed is their number.
+// BeginRetry stores r's back-off. If r holds withheld events, they are queued for
+// one more push, and queued is their number.
 func (s *Store) BeginRetry(r Retry) (queued int64, err error) {
 	err = s.write(func(t *tx) error {
 		err := t.Exec("UPDATE damaged SET tries = ?, retry_at = ?"+ofRetry, r.args(r.Tries, toMillis(r.At))...)

@@ -113,7 +113,7 @@ func (t *tx) edit(r *Row, now time.Time) error {
 	return t.publish(old, r, now)
 }
 
-// publish replaces old by r under the next HLC, and owes r to every relay. It
+// publish replaces old by r under the next HLC, and queues r for every relay. It
 // fills in r's HLC and number.
 func (t *tx) publish(old Row, r *Row, now time.Time) error {
 	last, err := t.clock()
@@ -142,8 +142,8 @@ func (t *tx) publish(old Row, r *Row, now time.Time) error {
 	return t.queueForAll(insertQueued, r.HLC, r.Change, false)
 }
 
-// queueForAll runs an insert into owed for each relay, whose id is its first
-// parameter, and counts the new entries (DEVICESTORE-8).
+// queueForAll runs an insert into the queue table for each relay, whose id is its
+// first parameter, and counts the new entries (DEVICESTORE-8).
 func (t *tx) queueForAll(insert string, args ...any) error {
 	for i := range t.relays {
 		n, err := t.Change(insert, append([]any{t.relays[i].id}, args...)...)
@@ -191,9 +191,9 @@ func (t *tx) put(old Row, r *Row) error {
 }
 
 // supersede deletes the seeds of a replaced row, given its change number
-// (DEVICESTORE-4). by is the replacement, if it was pulled. The relays that
-// were owed the old row, except from, may lack it and are owed it instead (D31,
-// D35).
+// (DEVICESTORE-4). by is the replacement, if it was pulled. Each relay that had the
+// old row queued may lack the replacement too, so by is queued for it instead,
+// unless it is the relay from (D31, D35).
 func (t *tx) supersede(change int64, by *Row, from int64) error {
 	if change == 0 || !t.hasQueued() {
 		return nil

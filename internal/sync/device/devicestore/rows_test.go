@@ -30,9 +30,9 @@ func TestWrite(t *testing.T) {
 		t.Errorf("%+v", st)
 	}
 	want := []string{rows[0].HLC, rows[1].HLC, rows[2].HLC}
-	for _, id := range []int64{a, b} { // the seed of the deleted row is not owed any more
+	for _, id := range []int64{a, b} { // the seed of the deleted row is not queued any more
 		if got := unsentIDs(t, s, id); fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("relay %d is owed %v, want %v", id, got, want)
+			t.Errorf("relay %d has queued %v, want %v", id, got, want)
 		}
 	}
 	p := must(s.Unsent(a, Selection{}, 0, 1<<20))(t)
@@ -191,11 +191,11 @@ func TestListBounds(t *testing.T) {
 	}
 	for max, want := range map[int64]int{1: 1, MaxDataBytes * 4: 2, 1 << 40: n} {
 		if got := len(must(s.Unsent(id, Selection{}, 0, max))(t)); got != want {
-			t.Errorf("owed within %d bytes: %d, want %d", max, got, want)
+			t.Errorf("queued within %d bytes: %d, want %d", max, got, want)
 		}
 	}
 	if got := len(must(s.Unsent(id, Selection{}, 4, 1<<40))(t)); got != 4 {
-		t.Errorf("owed: %d", got)
+		t.Errorf("queued: %d", got)
 	}
 	for _, limit := range []int{-1, 0, MaxListCount + 1} {
 		if bounded(limit) != MaxListCount {

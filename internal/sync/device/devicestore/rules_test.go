@@ -45,7 +45,8 @@ func (m *model) write(id, hlc, data string) {
 	}
 }
 
-// replace puts a row in the place of another, and sees to what is owed of that.
+// replace puts a row in the place of another, and updates the queue entries of the
+// old row.
 func (m *model) replace(row modelRow, local bool, from int64) {
 	old, was := m.rows[row.id]
 	m.rows[row.id] = row

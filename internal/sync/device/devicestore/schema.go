@@ -10,9 +10,10 @@ import (
 const damageAdvice = "restore it from a backup, or move it away with its " +
 	"-wal and -shm files and restore the device from its credential"
 
-// schema keys rows by change number, so that data is written sequentially and
-// found by number; owed refers to rows the same way. owed.seed says whether the
-// event is a current row or in the outbox (DEVICESTORE-4).
+// schema keys rows by change number, so that data is written sequentially and found
+// by number; the table "owed", which holds the relays' queues, refers to rows the
+// same way. owed.seed says whether the event is a current row or in the outbox
+// (DEVICESTORE-4).
 var schema = sqldb.Schema{Meta: "device_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{
 	`
 CREATE TABLE device_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;

@@ -47,7 +47,7 @@ func BenchmarkWrite(b *testing.B) {
 
 func BenchmarkApplyPage(b *testing.B) {
 	for _, hasQueued := range []bool{false, true} {
-		b.Run(fmt.Sprint("owing=", hasQueued), func(b *testing.B) {
+		b.Run(fmt.Sprint("queued=", hasQueued), func(b *testing.B) {
 			s := fresh(b)
 			id := addRelay(b, s, "http://a")
 			if hasQueued {

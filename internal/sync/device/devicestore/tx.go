@@ -166,7 +166,8 @@ func (t *tx) relayByID(id int64) (*relayState, error) {
 	return nil, fmt.Errorf("%w: %d", ErrNoRelay, id)
 }
 
-// owing reports whether any relay is owed anything.
+// hasQueued reports whether any relay has an event that is unsent, or sent but not
+// yet pulled back.
 func (t *tx) hasQueued() bool {
 	return slices.ContainsFunc(t.relays, func(l relayState) bool { return l.unsent+l.unseen > 0 })
 }

@@ -137,7 +137,7 @@ func TestHardCase08Restored(t *testing.T) {
 	for _, d := range b.fleet {
 		for _, relay := range d.State().Relays {
 			if relay.Unsent != 0 || relay.Unseen != 0 {
-				t.Errorf("%s: %d owed, %d not seen back", d.Name, relay.Unsent, relay.Unseen)
+				t.Errorf("%s: %d queued, %d not seen back", d.Name, relay.Unsent, relay.Unseen)
 			}
 		}
 	}
@@ -177,7 +177,7 @@ func TestHardCase09OneRelayDown(t *testing.T) {
 	b.same("with one relay", da, db)
 	for _, relay := range da.State().Relays {
 		if late := relay.URL == second.url(); late != (relay.Unsent > 0) {
-			t.Errorf("%s: %d owed", relay.URL, relay.Unsent)
+			t.Errorf("%s: %d queued", relay.URL, relay.Unsent)
 		}
 	}
 	second.start()

@@ -27,8 +27,8 @@ type writer struct {
 	ledger *ledger
 }
 
-// book remembers for the whole test which event had which number, as far as
-// pages ended with it. Any goroutine.
+// ledger remembers for the whole test which event had which number, as far as pages
+// ended with it. Any goroutine.
 type ledger struct {
 	mu     sync.Mutex
 	events map[string]string // number -> owner and event id

@@ -74,8 +74,8 @@ func (r *realRun) converge() int {
 	}
 }
 
-// left tells what is still to be done: rows that are not the winners, and what
-// the devices themselves know to be owed.
+// left tells what is still to be done: rows that are not the winners, and what the
+// devices themselves know to be unsent.
 func (r *realRun) left() (left string) {
 	for _, d := range r.fleet {
 		if lines := r.ledger.Differences(d); lines != "" {
@@ -91,7 +91,7 @@ func (r *realRun) left() (left string) {
 		}
 		for _, relay := range st.Relays {
 			if relay.Unsent > 0 || relay.Unseen > 0 {
-				left += fmt.Sprintf("%s at %s: %d owed, %d not seen back\n", d.Name, relay.URL, relay.Unsent, relay.Unseen)
+				left += fmt.Sprintf("%s at %s: %d queued, %d not seen back\n", d.Name, relay.URL, relay.Unsent, relay.Unseen)
 			}
 		}
 	}

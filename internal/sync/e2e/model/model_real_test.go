@@ -225,8 +225,8 @@ func (r *realRun) addRelay(rng *rand.Rand) {
 	r.tell("%s is there, %s", relay.host, floor)
 }
 
-// removeRelay has all devices forget a relay that is not the last. Each device
-// still owes the others what only this one has.
+// removeRelay has all devices forget a relay that is not the last. Each device must
+// still send the others what only this one has.
 func (r *realRun) removeRelay(rng *rand.Rand) {
 	if len(r.relays) < 2 {
 		return
