@@ -40,7 +40,7 @@
 //
 //   - change.go: what an event adds, and when. receipt.go: what not to add again after a
 //     summary was lost.
-//   - day.go, book.go, books.go: one day, one fleet, all fleets. budget.go, memory.go: their memory.
+//   - day.go, fleettotals.go, nodetotals.go: one day, one fleet, all fleets. budget.go, memory.go: their memory.
 //   - extent.go: since when the totals are complete.
 //   - storage.go: the items of a checkpoint. bucket.go: those of a cluster's bucket.
 //

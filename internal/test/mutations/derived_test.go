@@ -16,7 +16,7 @@ var derivedTrials = []trial{
 			{"older extent", "«x.through > s.through»", "true"},
 			{"day that has changed since its save", "|| «!bytes.Equal(a, b)»", "false"},
 		},
-		"internal/aep/usage/book.go": {
+		"internal/aep/usage/fleettotals.go": {
 			{"event that a day has counted", "«d != nil && d.written.covers(at)»", "d == nil && false"},
 		},
 		"internal/aep/usage/merge.go": {
