@@ -35,7 +35,7 @@ func (d *State) IsCataloged(f *hub.Fleet, session string) bool {
 func (d *State) LoadSummary(f *hub.Fleet, session string) {
 	it, err := d.stored(f, session)
 	if err == nil && it.Data != nil {
-		err = d.recallTotals(f, it)
+		err = d.catchUpTotals(f, it)
 	}
 	if err == nil && it.Data != nil {
 		err = f.Summaries.Load(it)

@@ -80,7 +80,7 @@
 //   - Q wants to save. Its items would replace newer ones, so the file refuses them with
 //     history.ErrBehind. Q tries again, and succeeds once it has caught up.
 //   - Q recalls a summary that P has saved as of 190. It will skip that session's events up to
-//     there, so Q first takes P's totals and receipts (recallTotals).
+//     there, so Q first takes P's totals and receipts (catchUpTotals).
 //   - A session was deleted at 180, and P has erased its events before Q could read them. At the
 //     deletion's marker, Q sees that the stored mark is beyond it, and takes P's totals
 //     (adoptErased). Both copies of the day may end with the same event, so the one that has

@@ -267,7 +267,7 @@ func TestARestoredBucketBringsNoErasedTotalsBack(t *testing.T) {
 }
 
 // Covers R3545 and R3546.
-func TestANodeThatMissedTheMarkerGivesUpItsHeavierTotals(t *testing.T) {
+func TestANodeThatMissedTheMarkerGivesUpItsLargerTotals(t *testing.T) {
 	withCluster(t, func(c memoryCluster, first *rig) {
 		away := c.join(historytest.NewMemory())
 		away.wantTokens(100)

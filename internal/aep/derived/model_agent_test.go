@@ -14,10 +14,10 @@ const (
 	// These keep a session within the limits of a summary, which has 16 runs (R1106) and
 	// 16 totals of a twin (R2302).
 	maxAgentEvents = 24
-	maxTwinEvents  = 16
+	maxOTelEvents  = 16
 
 	adapterName = "adapter"
-	twinName    = "exporter"
+	otelName    = "exporter"
 )
 
 // jobSuffixes name the sessions of a job. ID.1 is no part of ID, so it counts apart.
@@ -61,11 +61,11 @@ type modelAgent struct {
 	events  []*modelEvent
 }
 
-func isTwin(session string) bool { return strings.HasSuffix(session, aep.ReportedSuffix) }
+func isOTelSession(session string) bool { return strings.HasSuffix(session, aep.ReportedSuffix) }
 
 func agentOf(session string) string {
-	if isTwin(session) {
-		return twinName
+	if isOTelSession(session) {
+		return otelName
 	}
 	return adapterName
 }
@@ -88,8 +88,8 @@ func (a *modelAgent) nextTime(random *rand.Rand) time.Time {
 func (a *modelAgent) act(random *rand.Rand) {
 	at := a.nextTime(random)
 	used := spending{input: 1 + random.IntN(1000), output: random.IntN(50), cost: random.IntN(3) * random.IntN(20)}
-	if isTwin(a.session) {
-		if len(a.events) < maxTwinEvents {
+	if isOTelSession(a.session) {
+		if len(a.events) < maxOTelEvents {
 			a.add(relaytest.Event{Type: aep.TypeUsage}, at, used)
 		}
 		return
@@ -131,7 +131,7 @@ func (a *modelAgent) add(e relaytest.Event, at time.Time, used spending) {
 	e.Agent = agentOf(a.session)
 	e.Session = a.session
 	e.Seq = uint64(len(a.events))
-	if isTwin(a.session) { // the relay numbers these by its clock, so none shows a beginning
+	if isOTelSession(a.session) { // the relay numbers these by its clock, so none shows a beginning
 		e.Seq = uint64(time.Now().UnixMicro()) + e.Seq
 	}
 	e.Extra = fmt.Sprintf(`"sluiceproject":%q`, a.job.name)

@@ -50,8 +50,8 @@ func (m *stateModel) checkRows(r *modelRelay, j *job, rows map[string]listedRow)
 func (m *stateModel) checkTotals(r *modelRelay, j *job, zone *time.Location, got jobTotals, completeSince time.Time) {
 	want := foldTotals(j.log, zone)
 	saysIncomplete := !completeSince.Before(j.log[0].stored)
-	hasTwin := slices.ContainsFunc(j.log, func(r logRecord) bool { return isTwin(r.session) })
-	isExcused := saysIncomplete || (hasTwin && j.lostSummary && isAccepted(lostHalf))
+	hasOTelSession := slices.ContainsFunc(j.log, func(r logRecord) bool { return isOTelSession(r.session) })
+	isExcused := saysIncomplete || (hasOTelSession && j.lostSummary && isAccepted(lostHalf))
 	if maps.Equal(got, want) || (j.exposed && isExcused) {
 		return
 	}

@@ -95,7 +95,7 @@ func rowOfEvents(session string, events []*modelEvent) modelRow {
 	s := foldSession(events)
 	row := modelRow{run: s.run, events: len(events), open: len(s.questions), used: s.used}
 	switch {
-	case isTwin(session): // the clock decides its state
+	case isOTelSession(session): // the clock decides its state
 	case s.ended:
 		row.state = "ended"
 	case row.open > 0:
@@ -121,7 +121,7 @@ func (all sessionEvents) add(e *modelEvent) bool {
 }
 
 // isPart reports whether a session is one of the adapter's half of a pair.
-func isPart(session string) bool { return !isTwin(session) && !strings.HasSuffix(session, ".1") }
+func isPart(session string) bool { return !isOTelSession(session) && !strings.HasSuffix(session, ".1") }
 
 func (all sessionEvents) hasPart() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(all)), isPart)
@@ -129,18 +129,18 @@ func (all sessionEvents) hasPart() bool {
 
 // used counts a pair with the larger of each number.
 func (all sessionEvents) used() spending {
-	var parts, twin, apart spending
+	var parts, otel, apart spending
 	for session, events := range all {
 		switch used := foldSession(events).used; {
 		case isPart(session):
 			parts = parts.plus(used)
-		case isTwin(session):
-			twin = used
+		case isOTelSession(session):
+			otel = used
 		default:
 			apart = used
 		}
 	}
-	return parts.atLeast(twin).plus(apart)
+	return parts.atLeast(otel).plus(apart)
 }
 
 // foldRows returns the rows of a job's sessions.
@@ -193,7 +193,7 @@ func foldTotals(log []logRecord, zone *time.Location) jobTotals {
 			if isAccepted(pairAcrossDeletion) {
 				delete(held, r.session)
 			}
-			if isTwin(r.session) {
+			if isOTelSession(r.session) {
 				clear(unpaired)
 			}
 			continue
@@ -204,12 +204,12 @@ func foldTotals(log []logRecord, zone *time.Location) jobTotals {
 			reported[e.agent] = append(reported[e.agent], e)
 		}
 		grown := held.used().minus(jobBefore)
-		if !isTwin(r.session) || !isAccepted(exportAfterDeletion) {
+		if !isOTelSession(r.session) || !isAccepted(exportAfterDeletion) {
 			grown = grown.atMost(foldSession(reported[e.agent]).used.minus(agentBefore))
 		}
 		key := totalKey{dayOf(r, zone), adapterName}
-		if isTwin(r.session) && !held.hasPart() {
-			key.agent = twinName
+		if isOTelSession(r.session) && !held.hasPart() {
+			key.agent = otelName
 			unpaired.add(key, grown)
 		}
 		totals.add(key, grown)

@@ -235,7 +235,7 @@ func (r *modelRelay) rows(fleet string) map[string]listedRow {
 		if _, twice := rows[s.Session]; twice || page.More {
 			r.T.Fatalf("%s lists %s twice, or has another page", r.name, s.Session)
 		}
-		if isTwin(s.Session) {
+		if isOTelSession(s.Session) {
 			s.State = ""
 		}
 		used := spending{s.Usage.Input, s.Usage.Output, s.Usage.Cost}

@@ -161,7 +161,7 @@ func (m *stateModel) disturb(losses bool) {
 		m.cutSave(r)
 		m.restart(i)
 	case choice < 18:
-		m.flood(losses)
+		m.exceedShare(losses)
 	case choice < 21:
 		m.lag(r)
 	case choice == 21 && losses:
@@ -416,7 +416,7 @@ func (m *stateModel) fillUp() {
 }
 
 // flood makes a fleet of jobs exceed its share of a full log.
-func (m *stateModel) flood(losses bool) {
+func (m *stateModel) exceedShare(losses bool) {
 	if !losses {
 		for _, r := range m.relays {
 			r.readTo(allBatches)

@@ -52,11 +52,11 @@ func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage
 // begin forgets the earlier read-back.
 func (d *State) begin(start history.Start) {
 	d.reading = reading{
-		log:         start.Log,
-		place:       start.Log.Start(),
-		readingBack: true,
-		dropped:     map[string]uint64{},
-		adopted:     map[string]uint64{},
+		log:        start.Log,
+		place:      start.Log.Start(),
+		recovering: true,
+		dropped:    map[string]uint64{},
+		adopted:    map[string]uint64{},
 	}
 	d.upkeep = newUpkeep(time.Now())
 

@@ -22,21 +22,21 @@ const (
 // whose a summary is, so a first walk counts what everybody has, and a second one erases.
 type shrinking struct {
 	limit, excess int64
-	fleets        []*fleetCut // those with work left
+	fleets        []*fleetReduction // those with work left
 	counted       bool
 }
 
-// fleetCut is a fleet's part of a shrinking.
-type fleetCut struct {
+// fleetReduction is a fleet's part of a shrinking.
+type fleetReduction struct {
 	fleet  *hub.Fleet
 	walk   catalogWalk
 	bytes  int64
 	people summary.Holdings
 
 	// Once all fleets are counted.
-	owed   int64 // bytes that it must still lose
-	level  int64 // to which its people are cut down
-	common int64 // the part of owed that anybody's summaries may pay
+	toErase int64 // bytes that it must still lose
+	level   int64 // to which its people are cut down
+	common  int64 // the part of owed that anybody's summaries may pay
 }
 
 // shrinkCatalog does a round of shrinking, and reports whether it has erased a summary. If
@@ -54,7 +54,7 @@ func (d *State) shrinkCatalog(catalog history.Catalog, now time.Time, mayBegin b
 		erased, err = s.erase(catalog)
 	default:
 		err = s.count(catalog)
-		d.warnOfCuts(s)
+		d.warnOfReductions(s)
 	}
 	if erased || err != nil {
 		u.measureAt = now.Add(upkeepInterval)
@@ -74,7 +74,7 @@ func (d *State) measure(catalog history.Catalog, limit int64) (*shrinking, error
 			continue
 		}
 		s.excess += size
-		s.fleets = append(s.fleets, &fleetCut{
+		s.fleets = append(s.fleets, &fleetReduction{
 			fleet: d.hub.StoredFleet(name), walk: catalogWalk{fleet: name}, bytes: size, people: summary.Holdings{},
 		})
 	}
@@ -91,7 +91,7 @@ func (s *shrinking) count(catalog history.Catalog) error {
 			return err
 		}
 	}
-	if slices.ContainsFunc(s.fleets, func(c *fleetCut) bool { return !c.walk.isDone() }) {
+	if slices.ContainsFunc(s.fleets, func(c *fleetReduction) bool { return !c.walk.isDone() }) {
 		return nil
 	}
 	if err := s.deductGone(catalog); err != nil {
@@ -108,9 +108,9 @@ func (s *shrinking) count(catalog history.Catalog) error {
 	}
 	level := fleets.Level(s.excess)
 	for _, c := range s.fleets {
-		c.owe(fleets[c.fleet.Name].Above(level))
+		c.planErasure(fleets[c.fleet.Name].Above(level))
 	}
-	s.fleets = slices.DeleteFunc(s.fleets, func(c *fleetCut) bool { return c.owed == 0 })
+	s.fleets = slices.DeleteFunc(s.fleets, func(c *fleetReduction) bool { return c.toErase == 0 })
 	s.counted = true
 	return nil
 }
@@ -130,7 +130,7 @@ func (s *shrinking) deductGone(catalog history.Catalog) error {
 	return nil
 }
 
-func (d *State) warnOfCuts(s *shrinking) {
+func (d *State) warnOfReductions(s *shrinking) {
 	if !s.counted {
 		return
 	}
@@ -146,18 +146,18 @@ func (d *State) warnOfCuts(s *shrinking) {
 // erase does a round of the second walk.
 func (s *shrinking) erase(catalog history.Catalog) (erased bool, err error) {
 	for _, c := range s.fleets {
-		owed := c.owed
+		toErase := c.toErase
 		err = c.walk.round(catalog, c.erase)
-		erased = erased || c.owed < owed
+		erased = erased || c.toErase < toErase
 		if err != nil {
 			return erased, err
 		}
 	}
-	s.fleets = slices.DeleteFunc(s.fleets, func(c *fleetCut) bool { return c.owed <= 0 || c.walk.isDone() })
+	s.fleets = slices.DeleteFunc(s.fleets, func(c *fleetReduction) bool { return c.toErase <= 0 || c.walk.isDone() })
 	return erased, nil
 }
 
-func (c *fleetCut) count(it history.Item) bool {
+func (c *fleetReduction) count(it history.Item) bool {
 	h := summary.Holding{Amount: int64(len(it.Data))}
 	if c.fleet.Summaries.Spares(it.Name) {
 		h.Fixed = h.Amount
@@ -167,9 +167,9 @@ func (c *fleetCut) count(it history.Item) bool {
 }
 
 // owe prepares the second walk, in which the fleet loses some bytes.
-func (c *fleetCut) owe(bytes int64) {
+func (c *fleetReduction) planErasure(bytes int64) {
 	c.walk = catalogWalk{fleet: c.fleet.Name}
-	c.owed, c.common = bytes, bytes
+	c.toErase, c.common = bytes, bytes
 	c.level = max(c.people.Level(bytes), summary.ModestBytes)
 	for _, h := range c.people {
 		c.common -= h.Above(c.level)
@@ -177,15 +177,15 @@ func (c *fleetCut) owe(bytes int64) {
 }
 
 // erase reports whether the fleet still owes something.
-func (c *fleetCut) erase(it history.Item) bool {
+func (c *fleetReduction) erase(it history.Item) bool {
 	person, size := c.people.PersonIn(it), int64(len(it.Data))
 	hasMost := c.people[person].Above(c.level) > 0
-	if c.owed > 0 && (hasMost || c.common > 0) && c.fleet.Summaries.Displace(it) {
-		c.owed -= size
+	if c.toErase > 0 && (hasMost || c.common > 0) && c.fleet.Summaries.Displace(it) {
+		c.toErase -= size
 		c.people.Add(person, summary.Holding{Amount: -size})
 		if !hasMost {
 			c.common -= size
 		}
 	}
-	return c.owed > 0
+	return c.toErase > 0
 }

@@ -44,10 +44,10 @@ type State struct {
 
 // reading is what lasts from one Open to the next.
 type reading struct {
-	log         history.State  // as of Open
-	place       history.Cursor // after the last event that was applied
-	readingBack bool           // until Restored
-	hasRecord   bool           // a stored one has been applied
+	log        history.State  // as of Open
+	place      history.Cursor // after the last event that was applied
+	recovering bool           // until Restored
+	hasRecord  bool           // a stored one has been applied
 	// lacksStart says that the summaries begin with a trimmed log, and wait for the first
 	// record to tell them when that log begins.
 	lacksStart bool
@@ -101,5 +101,5 @@ func (d *State) Advance(place history.Cursor) { d.place = place }
 func (d *State) Restored() {
 	d.endRecounts()
 	d.lacksStart = false
-	d.readingBack = false
+	d.recovering = false
 }

@@ -35,20 +35,20 @@ func (d *State) FleetUsageItems(fleet string) []history.Item { return d.hub.Usag
 // Totals in memory stay if the log is still the same, because it may no longer have their
 // events. So this precedes any other change to the state.
 func (d *State) openTotals(ctx context.Context, start history.Start, bucket history.Bucket) (lacking bool) {
-	books, read := d.hub.Usage, d.place.Batch
-	books.UseBucket(start.Bucket != nil)
-	books.Advance(read)
+	totals, read := d.hub.Usage, d.place.Batch
+	totals.UseBucket(start.Bucket != nil)
+	totals.Advance(read)
 	isOtherLog := start.Log.Boot != d.log.Boot || read > start.Log.Last
 	if isOtherLog {
-		books.ChangeLog()
+		totals.ChangeLog()
 	}
 	loaded := d.loadTotals(start.Items, start.Log.Last)
 	if loaded.Damaged > 0 {
 		d.hub.Log.Warn("some totals of usage are damaged; counting them again from the history", "items", loaded.Damaged)
 	}
 	shared := d.openBucket(ctx, bucket, start.Log, isOtherLog && read > 0)
-	books.Begin(d.startOfLog)
-	return books.AreKept() && (loaded.NeedsRecount() || shared.NeedsRecount())
+	totals.Begin(d.startOfLog)
+	return totals.AreKept() && (loaded.NeedsRecount() || shared.NeedsRecount())
 }
 
 // loadTotals adds the totals among items. last is the log's last batch.
@@ -70,12 +70,12 @@ func (d *State) addFleetsOf(items []history.Item) {
 // erases the session's events from the log, perhaps before this relay has counted them.
 func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
 	err := d.adoptErased(f, marker.After.Batch)
-	neverRead := d.readingBack && !f.Knows(marker.Session) && !f.Summaries.HasCataloged()
+	neverRead := d.recovering && !f.Knows(marker.Session) && !f.Summaries.HasCataloged()
 	if err != nil || neverRead {
 		d.Lose(Loss{Cause: ErasedUnread, Fleet: f.Name, Through: marker.After})
 	}
-	for _, twin := range summary.OTelSessionsOf(marker.Session) { // a deletion may change it
-		d.LoadSummary(f, twin)
+	for _, otel := range summary.OTelSessionsOf(marker.Session) { // a deletion may change it
+		d.LoadSummary(f, otel)
 	}
 }
 
@@ -137,7 +137,7 @@ func (d *State) LoadPaired(f *hub.Fleet, ev *aep.Event) {
 	if !f.Summaries.MayLackPair(ev) {
 		return
 	}
-	recall := func(name string) bool {
+	load := func(name string) bool {
 		d.LoadSummary(f, name)
 		_, exists := f.Summaries.ExtentOf(name)
 		return exists
@@ -150,28 +150,28 @@ func (d *State) LoadPaired(f *hub.Fleet, ev *aep.Event) {
 		found, err := (*catalog).HasSummary(f.Name, from, before)
 		return found || err != nil // LoadSummary deals with the error
 	}
-	f.Summaries.LoadPair(ev.Session(), recall, isStored)
+	f.Summaries.LoadPair(ev.Session(), load, isStored)
 }
 
-// recallTotals precedes the loading of a summary. If another relay has saved that with
+// catchUpTotals precedes the loading of a summary. If another relay has saved that with
 // events that this one has yet to read, the totals need them from there too (USAGE-1).
-func (d *State) recallTotals(f *hub.Fleet, it history.Item) error {
+func (d *State) catchUpTotals(f *hub.Fleet, it history.Item) error {
 	catalog, applied := d.catalog.Load(), d.place
 	if catalog == nil || summary.PlaceOf(it.At).Compare(summary.PlaceOf(applied)) <= 0 {
 		return nil
 	}
-	if d.mayHaveTwin(f, it.Name) { // its first event may have moved the twin's totals, on any day
+	if d.mayHaveOTelSession(f, it.Name) { // its first event may have moved the twin's totals, on any day
 		return d.adoptTotals(*catalog, f, 0)
 	}
 	return d.adoptTotals(*catalog, f, applied.Time)
 }
 
-func (d *State) mayHaveTwin(f *hub.Fleet, session string) bool {
-	return slices.ContainsFunc(summary.OTelSessionsOf(session), func(twin string) bool {
-		if _, isInMemory := f.Summaries.ExtentOf(twin); isInMemory {
+func (d *State) mayHaveOTelSession(f *hub.Fleet, session string) bool {
+	return slices.ContainsFunc(summary.OTelSessionsOf(session), func(otel string) bool {
+		if _, isInMemory := f.Summaries.ExtentOf(otel); isInMemory {
 			return true
 		}
-		it, err := d.stored(f, twin)
+		it, err := d.stored(f, otel)
 		return it.Data != nil || err != nil
 	})
 }

@@ -46,7 +46,7 @@ func TestTotalsSurviveASaveThatEndsInTheMiddle(t *testing.T) {
 }
 
 // Covers R2302.
-func TestATwinCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
+func TestAnOTelSessionCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
 	withLittleMemory(t, func(t *testing.T, r *rig) {
 		r.store(usageEvent(0, 10, "1"))
 		r.overflow()
@@ -59,7 +59,7 @@ func TestATwinCountsOnceAfterItsOtherHalfHasLeftMemory(t *testing.T) {
 }
 
 // Covers R2302.
-func TestATwinCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
+func TestAnOTelSessionCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
 	withLittleMemory(t, func(t *testing.T, r *rig) {
 		for _, session := range []string{"s", "s.2", "s.3"} {
 			r.store(aeptest.OfSession(session, usageEvent(0, 10, "1")))
@@ -71,7 +71,7 @@ func TestATwinCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) {
 }
 
 // A claimed session stays in memory longer than its twin. Covers R2302.
-func TestATwinCountsOnceAfterItAloneHasLeftMemory(t *testing.T) {
+func TestAnOTelSessionCountsOnceAfterItAloneHasLeftMemory(t *testing.T) {
 	withLittleMemory(t, func(t *testing.T, r *rig) {
 		r.store(aeptest.Typed(0, "session.started", ""))
 		r.claim("s")
@@ -151,7 +151,7 @@ func TestReceiptsHaveWhatAnotherRelayHasErased(t *testing.T) {
 
 // The relay that is behind finds the adapter's first event in its summary already, so it must
 // take the day whose totals that event has moved. Covers R1608 and R2302.
-func TestATwinsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
+func TestAnOTelSessionsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
 	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
 		first := usage.DayOf(time.Now().UnixMilli())
 		r.store(aeptest.OfSession("s.otel", usageEvent(0, 10, "1")))
@@ -174,7 +174,7 @@ func TestATwinsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
 	})
 }
 
-func TestOnlyASessionsFirstEventLooksUpItsTwin(t *testing.T) {
+func TestOnlyASessionsFirstEventLooksUpItsOTelSession(t *testing.T) {
 	withLittleMemory(t, func(t *testing.T, r *rig) {
 		r.overflow()
 		r.store(aeptest.Typed(0, "session.started", ""))

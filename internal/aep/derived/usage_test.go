@@ -20,7 +20,7 @@ func wantTotalTokens(r *aeptest.FileRig, want int) {
 }
 
 // Covers R2302.
-func TestANewTwinFindsAResumedSessionWhoseFirstPartIsGone(t *testing.T) {
+func TestANewOTelSessionFindsAResumedSessionWhoseFirstPartIsGone(t *testing.T) {
 	for _, wait := range []time.Duration{0, 11 * time.Minute} { // before and after a save
 		aeptest.WithFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *aeptest.FileRig) {
 			r.Append(aeptest.OfSession("s.2", aeptest.UsageEvent(0, aep.TypeUsage, "", 10, "1")))
@@ -33,7 +33,7 @@ func TestANewTwinFindsAResumedSessionWhoseFirstPartIsGone(t *testing.T) {
 }
 
 // The relay that is behind never reads the first session of the adapter. Covers R1608 and R2302.
-func TestATwinsTotalsMoveOnceAfterAnotherRelayHasErasedItsOtherHalf(t *testing.T) {
+func TestAnOTelSessionsTotalsMoveOnceAfterAnotherRelayHasErasedItsOtherHalf(t *testing.T) {
 	aeptest.WithFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *aeptest.FileRig) {
 		r.Append(aeptest.OfSession("s.otel", aeptest.UsageEvent(0, aep.TypeUsage, "", 10, "1")))
 		behind := aeptest.FileRig{FileConfig: r.FileConfig}
@@ -57,7 +57,7 @@ func TestATwinsTotalsMoveOnceAfterAnotherRelayHasErasedItsOtherHalf(t *testing.T
 }
 
 // The adapter returns after an outage, and sends what its twin has reported. Covers R2302.
-func TestATwinCountsOnceAfterAClaimHasRecalledItsOtherHalf(t *testing.T) {
+func TestAnOTelSessionCountsOnceAfterAClaimHasLoadedItsOtherHalf(t *testing.T) {
 	t.Parallel()
 	aeptest.WithFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *aeptest.FileRig) {
 		r.Append(aeptest.Typed(0, "session.started", ""))

@@ -104,18 +104,18 @@ func (n *node) wantRead(from history.Cursor, want string) {
 }
 
 // Covers R3110 and R3113.
-func TestCrowdSharesEachReadOfALargeBacklog(t *testing.T) {
+func TestManyReadersShareEachReadOfALargeBacklog(t *testing.T) {
 	simulate(t, func(t *testing.T, log *historytest.Memory) {
 		const users, batches, events, cacheBytes = 500, 100, 50, 1 << 20
 		n := startWith(t, history.Config{Log: log, CacheBytes: cacheBytes})
 		starts := []history.Cursor{n.Head(), history.Oldest, history.Since(time.Now())}
 		n.chat("", batches, events, users)
-		var crowd []*user
+		var readers []*user
 		for i := range users {
-			crowd = append(crowd, n.user(starts[i%len(starts)], i))
+			readers = append(readers, n.user(starts[i%len(starts)], i))
 		}
-		jobs := n.catchUp("", crowd...)
-		for _, u := range crowd {
+		jobs := n.catchUp("", readers...)
+		for _, u := range readers {
 			if len(u.words) != batches*events/users {
 				t.Fatalf("%s read %v", u.name, u.words)
 			}

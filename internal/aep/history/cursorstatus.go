@@ -19,19 +19,19 @@ func (j *Journal) CursorStatus(ctx context.Context, c Cursor) (CursorStatus, err
 	if err != nil {
 		return "", err
 	}
-	fate, err := j.fate(ctx, c, head.Log, applied)
-	if fate == damaged {
-		fate = Lost
+	status, err := j.statusInLog(ctx, c, head.Log, applied)
+	if status == damaged {
+		status = Lost
 	}
-	return fate, err
+	return status, err
 }
 
 // damaged is the fate of a place that is in this log, in an unreadable batch.
 const damaged CursorStatus = "damaged"
 
 // fate asks the log itself.
-func (j *Journal) fate(ctx context.Context, c Cursor, log uint32, applied uint64) (CursorStatus, error) {
-	return fateOf(c, log, applied, func(from, to uint64) (Cursor, trims, error) { return j.firstBatch(ctx, from, to) })
+func (j *Journal) statusInLog(ctx context.Context, c Cursor, log uint32, applied uint64) (CursorStatus, error) {
+	return statusOf(c, log, applied, func(from, to uint64) (Cursor, trims, error) { return j.firstBatch(ctx, from, to) })
 }
 
 // batchFinder returns the end of the first batch with from <= number <= to, or the zero Cursor.
@@ -49,7 +49,7 @@ func (s Slice) firstEnd() Cursor {
 	return endOf(Cursor{}, s.Batches[0].Number, s.Batches[0].Parts)
 }
 
-func fateOf(c Cursor, log uint32, applied uint64, find batchFinder) (CursorStatus, error) {
+func statusOf(c Cursor, log uint32, applied uint64, find batchFinder) (CursorStatus, error) {
 	if (c.Kind != AtRecord && c.Kind != AtStart) || c.Batch > applied {
 		return Lost, nil
 	}

@@ -9,7 +9,7 @@ import (
 // One old batch of blue keeps the log's first number at 1.
 //
 // Covers R1818.
-func TestAFloodBehindAnOldBatchIsForgotten(t *testing.T) {
+func TestANoisyFleetBehindAnOldBatchIsForgotten(t *testing.T) {
 	const batches = 4000
 	state := State{First: 1, MaxBytes: 1 << 20, MaxAge: time.Hour, Drops: new(Drops)}
 	var x index

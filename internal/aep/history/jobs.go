@@ -25,7 +25,7 @@ type turnKey struct{}
 // Schedule runs a job, which may read the log, in one of Config.Readers slots, which fleets
 // share by time. Unless it returns ErrFull, the job runs, if need be with an ended context.
 func (j *Journal) Schedule(fleet string, run func(context.Context)) error {
-	return j.schedule(fleet, &job{run: run, lane: laneOther})
+	return j.schedule(fleet, &job{run: run, queue: queueOther})
 }
 
 func (j *Journal) schedule(fleet string, waiting *job) error {
@@ -43,10 +43,10 @@ func (j *Journal) enqueue(fleet string, waiting *job) {
 	j.jobs.Go(fleet, func(turn *share.Turn) {
 		ctx, cancel := context.WithTimeout(context.WithValue(j.ctx, turnKey{}, turn), j.cfg.Wait)
 		defer cancel()
-		next, lane := o.pop()
+		next, queue := o.pop()
 		began := time.Now()
 		next.run(ctx)
-		o.charge(lane, time.Since(began))
+		o.charge(queue, time.Since(began))
 	})
 }
 

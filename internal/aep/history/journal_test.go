@@ -82,7 +82,7 @@ func TestTransientRecordsKeepTheirOrderOffDisk(t *testing.T) {
 }
 
 // Covers R804, R805.
-func TestTransientRecordsAreSharedButNotReadBack(t *testing.T) {
+func TestTransientRecordsAreSharedButNotRecovered(t *testing.T) {
 	simulate(t, func(t *testing.T, log *historytest.Memory) {
 		log.CarriesTransient = true
 		a, b := start(t, log), start(t, log)
@@ -166,7 +166,7 @@ func TestOneFleetGetsHalfOfTheBudget(t *testing.T) {
 }
 
 // Covers R813.
-func TestLostEventsCauseAReadBack(t *testing.T) {
+func TestLostEventsCauseARecovery(t *testing.T) {
 	simulate(t, func(t *testing.T, log *historytest.Memory) {
 		a, b := start(t, log), start(t, log)
 		a.submit("old").is(nil)
@@ -299,7 +299,7 @@ func (l trimmingLog) State(ctx context.Context) (history.State, error) {
 }
 
 // Covers R817. Only Reset tells the sink that the log is trimmed.
-func TestFirstTrimRestartsAReadBack(t *testing.T) {
+func TestFirstTrimRestartsARecovery(t *testing.T) {
 	simulate(t, func(t *testing.T, log *historytest.Memory) {
 		start(t, log).submit("a").is(nil)
 		start(t, trimmingLog{log}).saw("[ [ ]")

@@ -10,37 +10,37 @@ import (
 
 // lane is one way to choose a fleet's next job. The lanes that have jobs share the fleet's
 // time, so none waits for another to become empty (R3113).
-type lane int
+type jobQueue int
 
 const (
-	laneOther    lane = iota // jobs that are no Reader's, in order
-	laneNear                 // readers near the head, in order
-	laneAlone                // readers that scan by themselves, in order
-	laneFurthest             // all other readers, the one furthest back first
-	laneLongest              // the same readers, in order, so that none starves
-	laneNewest               // those of them that have just begun, the latest first
-	laneCount
+	queueOther    jobQueue = iota // jobs that are no Reader's, in order
+	queueNear                     // readers near the head, in order
+	queueAlone                    // readers that scan by themselves, in order
+	queueFurthest                 // all other readers, the one furthest back first
+	queueLongest                  // the same readers, in order, so that none starves
+	queueNewest                   // those of them that have just begun, the latest first
+	queueCount
 )
 
-// laneCosts weighs each lane's time. The last two get less, because they take readers out of a
+// queueCosts weighs each lane's time. The last two get less, because they take readers out of a
 // crowd, to blocks that may be gone again before the others come.
-var laneCosts = [laneCount]time.Duration{1, 1, 1, 1, 8, 8}
+var queueCosts = [queueCount]time.Duration{1, 1, 1, 1, 8, 8}
 
-// patience is how long laneFurthest must have had jobs without a pause before those two lanes
+// patience is how long queueFurthest must have had jobs without a pause before those two lanes
 // get any time. A short queue ends soonest in its own order.
 const patience = 100 * time.Millisecond
 
 // job is work that waits for its fleet's turn.
 type job struct {
 	run   func(context.Context)
-	lane  lane   // at most laneFurthest
-	place uint64 // in laneFurthest, the lowest goes first
-	isNew bool   // in laneFurthest, it waits in laneNewest too
+	queue jobQueue // at most queueFurthest
+	place uint64   // in queueFurthest, the lowest goes first
+	isNew bool     // in queueFurthest, it waits in queueNewest too
 
 	// Guarded by the order's mu.
 	serial   uint64
 	index    int // in the heap
-	elements [laneCount]*list.Element
+	elements [queueCount]*list.Element
 }
 
 // order holds the waiting jobs of one fleet. The zero value is empty. Any goroutine.
@@ -49,19 +49,19 @@ type order struct {
 
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
-	lists    [laneCount]list.List // all but laneFurthest
+	lists    [queueCount]list.List // all but queueFurthest
 	furthest jobHeap
-	busyFrom time.Time                // when furthest was last empty
-	used     [laneCount]time.Duration // weighted, and at least now: an idle lane earns no credit
-	now      time.Duration            // what the lane that was chosen last had used
+	busyFrom time.Time                 // when furthest was last empty
+	used     [queueCount]time.Duration // weighted, and at least now: an idle lane earns no credit
+	now      time.Duration             // what the lane that was chosen last had used
 	pushed   uint64
 }
 
 func (o *order) push(j *job) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if j.lane != laneFurthest {
-		j.elements[j.lane] = o.lists[j.lane].PushBack(j)
+	if j.queue != queueFurthest {
+		j.elements[j.queue] = o.lists[j.queue].PushBack(j)
 		return
 	}
 	if len(o.furthest) == 0 {
@@ -70,17 +70,17 @@ func (o *order) push(j *job) {
 	o.pushed++
 	j.serial = o.pushed
 	heap.Push(&o.furthest, j)
-	j.elements[laneLongest] = o.lists[laneLongest].PushBack(j)
+	j.elements[queueLongest] = o.lists[queueLongest].PushBack(j)
 	if j.isNew {
-		j.elements[laneNewest] = o.lists[laneNewest].PushFront(j)
+		j.elements[queueNewest] = o.lists[queueNewest].PushFront(j)
 	}
 }
 
 // pop takes the first job of the lane that has used least. There must be one.
-func (o *order) pop() (next *job, from lane) {
+func (o *order) pop() (next *job, from jobQueue) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for l := range laneCount {
+	for l := range queueCount {
 		o.used[l] = max(o.used[l], o.now)
 		if j := o.firstLocked(l); j != nil && (next == nil || o.used[l] < o.used[from]) {
 			next, from = j, l
@@ -92,27 +92,27 @@ func (o *order) pop() (next *job, from lane) {
 			o.lists[l].Remove(e)
 		}
 	}
-	if next.lane == laneFurthest {
+	if next.queue == queueFurthest {
 		heap.Remove(&o.furthest, next.index)
 	}
 	return next, from
 }
 
-func (o *order) firstLocked(l lane) *job {
-	if l == laneFurthest && len(o.furthest) > 0 {
+func (o *order) firstLocked(l jobQueue) *job {
+	if l == queueFurthest && len(o.furthest) > 0 {
 		return o.furthest[0]
 	}
-	if e := o.lists[l].Front(); e != nil && (l < laneFurthest || time.Since(o.busyFrom) >= patience) {
+	if e := o.lists[l].Front(); e != nil && (l < queueFurthest || time.Since(o.busyFrom) >= patience) {
 		return e.Value.(*job)
 	}
 	return nil
 }
 
 // charge counts a job's time, which a coarse clock may give as 0, for the lane that chose it.
-func (o *order) charge(l lane, took time.Duration) {
+func (o *order) charge(l jobQueue, took time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.used[l] += laneCosts[l] * max(took, time.Microsecond)
+	o.used[l] += queueCosts[l] * max(took, time.Microsecond)
 }
 
 // jobHeap implements heap.Interface.

@@ -13,7 +13,7 @@ func TestReaderFurthestBackGoesFirst(t *testing.T) {
 		var o order
 		var jobs []*job
 		for _, place := range []uint64{30, 10, 20, 10} {
-			jobs = append(jobs, &job{lane: laneFurthest, place: place, isNew: true})
+			jobs = append(jobs, &job{queue: queueFurthest, place: place, isNew: true})
 			o.push(jobs[len(jobs)-1])
 		}
 		for _, want := range []int{1, 3, 2, 0} {
@@ -27,19 +27,19 @@ func TestReaderFurthestBackGoesFirst(t *testing.T) {
 }
 
 // Covers R3113.
-func TestNobodyWaitsForAnEndlessCrowd(t *testing.T) {
-	const crowd = 1000
+func TestNobodyWaitsForEndlessReaders(t *testing.T) {
+	const readers = 1000
 	f := func(name string, late *job, mostBefore int) {
 		synctest.Test(t, func(t *testing.T) {
 			var o order
-			for range crowd {
-				o.push(&job{lane: laneFurthest, place: 1})
+			for range readers {
+				o.push(&job{queue: queueFurthest, place: 1})
 			}
 			run := func() *job {
 				next, from := o.pop()
 				time.Sleep(time.Millisecond)
 				o.charge(from, time.Millisecond)
-				o.push(&job{lane: laneFurthest, place: 1})
+				o.push(&job{queue: queueFurthest, place: 1})
 				return next
 			}
 			for range 200 {
@@ -53,9 +53,9 @@ func TestNobodyWaitsForAnEndlessCrowd(t *testing.T) {
 			}
 		})
 	}
-	f("a query", &job{lane: laneOther}, 1)
-	f("a reader near the head", &job{lane: laneNear}, 1)
-	f("a reader that scans alone", &job{lane: laneAlone}, 1)
-	f("a new reader", &job{lane: laneFurthest, place: 9, isNew: true}, 2)
-	f("a reader in front of the crowd", &job{lane: laneFurthest, place: 9}, crowd+10)
+	f("a query", &job{queue: queueOther}, 1)
+	f("a reader near the head", &job{queue: queueNear}, 1)
+	f("a reader that scans alone", &job{queue: queueAlone}, 1)
+	f("a new reader", &job{queue: queueFurthest, place: 9, isNew: true}, 2)
+	f("a reader in front of the crowd", &job{queue: queueFurthest, place: 9}, readers+10)
 }

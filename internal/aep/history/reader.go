@@ -121,12 +121,12 @@ func (r *Reader) Schedule(fleet string, run func(context.Context)) error {
 	}
 	r.turn = fleet
 	r.jobs++
-	waiting := &job{run: run, lane: laneFurthest, place: r.stageStart, isNew: r.jobs <= newJobs}
+	waiting := &job{run: run, queue: queueFurthest, place: r.stageStart, isNew: r.jobs <= newJobs}
 	switch {
 	case x.after(next, applied, min(nearBytes, stageBytes)) > applied:
-		waiting.lane = laneNear
+		waiting.queue = queueNear
 	case r.directBytes >= aloneBytes:
-		waiting.lane = laneAlone
+		waiting.queue = queueAlone
 	case r.jobs == 1:
 		r.j.orderOf(fleet).convoy.arrive(next)
 	case beginsStage && !r.waited && r.shares && r.j.cache.isOverfull():
@@ -183,11 +183,11 @@ func (r *Reader) Read(ctx context.Context, v Visitor) (end bool, err error) {
 // begin checks the reader's cursor and finds its first batch.
 func (p *page) begin() error {
 	if p.at.Kind != AtTime {
-		fate, err := fateOf(p.at, p.head.Log, p.applied, p.firstBatch)
+		status, err := statusOf(p.at, p.head.Log, p.applied, p.firstBatch)
 		if err != nil {
 			return err
 		}
-		if fate == Lost {
+		if status == Lost {
 			p.gap(Restored, Cursor{Kind: AtTime, Time: p.at.Time + 1})
 		}
 	}

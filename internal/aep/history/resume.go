@@ -168,8 +168,8 @@ func (f *follower) checkContinues(m *mark) (*Drops, error) {
 	if state.Drops.deletions(state.First) > m.number || state.Last < m.number {
 		return nil, errNotContinued
 	}
-	fate, err := f.fate(f.ctx, m.placed, m.placed.Log, state.Last)
-	if err == nil && fate == Lost {
+	status, err := f.statusInLog(f.ctx, m.placed, m.placed.Log, state.Last)
+	if err == nil && status == Lost {
 		err = errNotContinued
 	}
 	return state.Drops, err

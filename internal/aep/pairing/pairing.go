@@ -34,7 +34,7 @@ func Part(id string, part uint32) string {
 func OTelSession(id string) string { return id + aep.ReportedSuffix }
 
 // CutOTelSuffix returns the ID of a twin, and reports whether the session is one.
-func CutOTelSuffix(session string) (id string, isTwin bool) {
+func CutOTelSuffix(session string) (id string, isOTelSession bool) {
 	if !aep.OnlyReports(session) {
 		return session, false
 	}
@@ -44,13 +44,13 @@ func CutOTelSuffix(session string) (id string, isTwin bool) {
 // Find returns the ID whose twin a session pairs with, and which part of that ID it is.
 // A tool's own ID may end in a number, so a twin of the whole name comes first. A twin is
 // no part of another.
-func Find(session string, hasTwin func(id string) bool) (id string, part uint32, ok bool) {
+func Find(session string, hasOTelSession func(id string) bool) (id string, part uint32, ok bool) {
 	if aep.OnlyReports(session) {
 		return "", 0, false
 	}
-	if hasTwin(session) {
+	if hasOTelSession(session) {
 		return session, 1, true
 	}
 	id, part = Split(session)
-	return id, part, part > 1 && hasTwin(id)
+	return id, part, part > 1 && hasOTelSession(id)
 }

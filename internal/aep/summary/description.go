@@ -124,8 +124,8 @@ func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, cei
 		d.events = 0
 		members = d.Text(nil, ceiling)
 	}
-	mayLapse := d.heard && OriginOf(name).reports
-	return members, !mayLapse
+	mayFallSilent := d.heard && OriginOf(name).reports
+	return members, !mayFallSilent
 }
 
 // Listed returns a session's element of a list: its members, and what changes without

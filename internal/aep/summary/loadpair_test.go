@@ -6,18 +6,18 @@ import (
 )
 
 // Covers R2302 and R2650.
-func TestRecallPairFindsTheOtherHalf(t *testing.T) {
+func TestLoadPairFindsTheOtherHalf(t *testing.T) {
 	f := func(session string, cataloged []string, want ...string) {
 		t.Helper()
 		var got []string
-		recall := func(name string) bool {
+		load := func(name string) bool {
 			exists := slices.Contains(cataloged, name)
 			if exists {
 				got = append(got, name)
 			}
 			return exists
 		}
-		NewSet().NewTable("", nil).LoadPair(session, recall, func(_, _ string) bool { return true })
+		NewSet().NewTable("", nil).LoadPair(session, load, func(_, _ string) bool { return true })
 		if !slices.Equal(got, want) {
 			t.Errorf("%s among %q recalls %q, want %q", session, cataloged, got, want)
 		}

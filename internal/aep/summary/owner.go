@@ -159,9 +159,9 @@ func (t *Table) UnloadOwners(now time.Time) {
 	}
 }
 
-// isStrayLocked reports whether an event was admitted for somebody other than the owner or
+// isFromNonOwnerLocked reports whether an event was admitted for somebody other than the owner or
 // the holder whom the log had given its session by then (R1712, R2522).
-func (t *Table) isStrayLocked(ev *aep.Event, stamp history.Stamp) bool {
+func (t *Table) isFromNonOwnerLocked(ev *aep.Event, stamp history.Stamp) bool {
 	ownership := OwnershipAmong(ev.Session(), t.ownershipLocked)
 	if ownership.Owner != "" && ownership.Owner != ev.Owner() {
 		return true

@@ -71,7 +71,7 @@ func (m *summary) seeReport(at stream.Sequence, known bool) (seen bool) {
 }
 
 // lapsed reports whether a session only reports, and has been silent for too long.
-func (m *summary) lapsed(now int64) bool {
+func (m *summary) hasFallenSilent(now int64) bool {
 	return now-m.millis >= reportsFor.Milliseconds() && m.origin.reports
 }
 
@@ -79,14 +79,14 @@ func (m *summary) lapsed(now int64) bool {
 // heartbeat (R1102). For a session that only reports, only its own events count (R1244).
 func (m *summary) heard(now int64) bool {
 	if m.origin.reports { // its source may be that of many others
-		return !m.lapsed(now)
+		return !m.hasFallenSilent(now)
 	}
 	return m.emitter.heard(now)
 }
 
 // stateAt returns the state at a time, and since when the session has it.
 func (m *summary) stateAt(now int64) (state string, since int64) {
-	if state = m.state(); state == "active" && m.lapsed(now) {
+	if state = m.state(); state == "active" && m.hasFallenSilent(now) {
 		return "idle", m.millis + reportsFor.Milliseconds()
 	}
 	return state, m.since
@@ -100,7 +100,7 @@ func (m *summary) contentAt(now int64) content {
 	c.state = state
 	c.since = since / 1000
 	c.heard = m.heard(now)
-	if m.lapsed(now) {
+	if m.hasFallenSilent(now) {
 		c.run, c.tool = "", ""
 	}
 	return c

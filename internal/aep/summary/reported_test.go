@@ -64,7 +64,7 @@ func TestReportedStateGoesByTime(t *testing.T) {
 }
 
 // Covers R1244.
-func TestReportedSessionLapses(t *testing.T) {
+func TestReportedSessionFallsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := aeptest.NewRowRig(t)
 		r.Watches.NoteChanges(true)

@@ -116,7 +116,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	// Two people can begin the same session at once, on two loops or nodes, and both be
 	// admitted. The first event in the log decides. The other person's must not put a
 	// question or a state into the owner's row (R1712).
-	if stamped && t.isStrayLocked(ev, w.Stamp) {
+	if stamped && t.isFromNonOwnerLocked(ev, w.Stamp) {
 		return false
 	}
 	if m == nil {
@@ -160,9 +160,9 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 		t.indexLocked(m)
 		// The twin may have reported usage before the adapter's first event. Those totals now
 		// move to the adapter's names (R2302).
-		if moves, twin := adopt(t.byName, m); twin != nil {
+		if moves, otel := adopt(t.byName, m); otel != nil {
 			added.Usage = &usage.Change{Moves: moves}
-			t.changedLocked(twin)
+			t.changedLocked(otel)
 		}
 	}
 	// With a catalog, the caller has recalled the pair before a first event, and before one

@@ -24,18 +24,18 @@ const (
 // LoadPair names a session, and those with which it may share its totals. recall brings
 // a summary into memory, and reports whether there is one. isStored reports whether the
 // catalog may have a name from one on and before another.
-func (t *Table) LoadPair(session string, recall func(name string) (exists bool), isStored func(from, before string) bool) {
-	exists := recall(session)
+func (t *Table) LoadPair(session string, load func(name string) (exists bool), isStored func(from, before string) bool) {
+	exists := load(session)
 	base, reports := pairing.CutOTelSuffix(session)
 	if reports {
 		// Most have no other half, so a new one asks the catalog only once. ID itself may be
 		// gone, so that question covers each ID.N: a colon follows the digits.
 		exists = exists || t.holdsPart(base) || isStored(base, base+".:")
 	} else {
-		base, _, exists = pairing.Find(session, func(id string) bool { return recall(pairing.OTelSession(id)) })
+		base, _, exists = pairing.Find(session, func(id string) bool { return load(pairing.OTelSession(id)) })
 	}
 	if exists {
-		eachPart(base, recall)
+		eachPart(base, load)
 	}
 }
 
@@ -75,24 +75,24 @@ func eachPart(base string, visit func(name string) (exists bool)) {
 
 // pair is a session that only reports, and the adapter's sessions for the same work (R1246).
 type pair struct {
-	twin  *summary
+	otel  *summary
 	parts []*summary // the latest last; empty unless both halves exist
 }
 
 func pairOf(all map[string]*summary, m *summary) (p pair) {
 	base, reports := pairing.CutOTelSuffix(m.name)
 	if reports {
-		p.twin = m
+		p.otel = m
 	} else if id, _, ok := pairing.Find(m.name, func(id string) bool { return all[pairing.OTelSession(id)] != nil }); ok {
 		base = id
-		p.twin = all[pairing.OTelSession(id)]
+		p.otel = all[pairing.OTelSession(id)]
 	}
-	if p.twin == nil || !p.twin.joins(m) {
+	if p.otel == nil || !p.otel.joins(m) {
 		return p
 	}
 	eachPart(base, func(name string) bool {
 		part := all[name]
-		if p.twin.joins(part) && !aep.OnlyReports(name) {
+		if p.otel.joins(part) && !aep.OnlyReports(name) {
 			p.parts = append(p.parts, part)
 		}
 		return part != nil
@@ -106,7 +106,7 @@ func pairOf(all map[string]*summary, m *summary) (p pair) {
 // split notes that one of the pair leaves memory.
 func (p pair) split() {
 	for _, part := range p.parts {
-		part.hasPair, p.twin.hasPair = false, false
+		part.hasPair, p.otel.hasPair = false, false
 	}
 }
 
@@ -121,11 +121,11 @@ func (p pair) beyond(m *summary, grown growth) growth {
 	for _, part := range p.parts {
 		other = other.plus(part.ledger.in(grown.currency))
 	}
-	own = p.twin.ledger.in(grown.currency)
+	own = p.otel.ledger.in(grown.currency)
 	others := p.parts
-	if m != p.twin {
+	if m != p.otel {
 		own, other = other, own
-		others = []*summary{p.twin}
+		others = []*summary{p.otel}
 	}
 	for i, n := range grown.amounts {
 		if other[i] > 0 {
@@ -147,7 +147,7 @@ func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day
 	if len(p.parts) > 0 {
 		grown = p.beyond(m, grown)
 	}
-	if len(p.parts) > 0 && m == p.twin {
+	if len(p.parts) > 0 && m == p.otel {
 		named = p.parts[len(p.parts)-1]
 		m.ledger.unpaired = nil
 	}
@@ -223,19 +223,19 @@ func (l *ledger) noteUnpaired(e usage.Entry) {
 // adopt returns the moves that put under a new session's names what its twin has counted
 // so far, and that twin. Only a session's first event may do this: a replay then does it
 // exactly where the totals lack it.
-func adopt(all map[string]*summary, m *summary) (moves []usage.Move, twin *summary) {
+func adopt(all map[string]*summary, m *summary) (moves []usage.Move, otel *summary) {
 	if m.origin.reports {
 		return nil, nil
 	}
 	p := pairOf(all, m)
-	if len(p.parts) != 1 || p.twin.ledger == nil || p.twin.ledger.unpaired == nil {
+	if len(p.parts) != 1 || p.otel.ledger == nil || p.otel.ledger.unpaired == nil {
 		return nil, nil
 	}
-	for _, e := range p.twin.ledger.unpaired {
+	for _, e := range p.otel.ledger.unpaired {
 		moves = append(moves, usage.Move{Entry: e, To: m.names(e.Names[usage.Model], e.Names[usage.Currency])})
 	}
-	p.twin.ledger.unpaired = nil
-	return moves, p.twin
+	p.otel.ledger.unpaired = nil
+	return moves, p.otel
 }
 
 // OTelSessionsOf returns the names that the twin of an adapter's session can have.
@@ -253,13 +253,13 @@ func OTelSessionsOf(session string) []string {
 // The next session would then move the same totals again.
 func (t *Table) noteAdoptedLocked(session string, marker Place) {
 	for _, name := range OTelSessionsOf(session) {
-		twin := t.byName[name]
-		if twin == nil || twin.ledger == nil || twin.ledger.unpaired == nil {
+		otel := t.byName[name]
+		if otel == nil || otel.ledger == nil || otel.ledger.unpaired == nil {
 			continue
 		}
-		if twin.written.Compare(marker) < 0 {
-			twin.ledger.unpaired = nil
-			t.changedLocked(twin)
+		if otel.written.Compare(marker) < 0 {
+			otel.ledger.unpaired = nil
+			t.changedLocked(otel)
 		}
 	}
 }

@@ -80,13 +80,13 @@ func TestTotalsCountAsRowsDo(t *testing.T) {
 }
 
 // Covers R2302.
-func TestATwinCountsOnceUnderTheAdaptersNames(t *testing.T) {
+func TestAnOTelSessionCountsOnceUnderTheAdaptersNames(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		adapter := []relaytest.Event{{Session: "id", Type: "session.started"}}
-		var twin []relaytest.Event
+		var otel []relaytest.Event
 		for i := range uint64(6) {
-			twin = append(twin, used("id.otel", aep.TypeUsage, i+1, 10, costing(1, "USD")))
+			otel = append(otel, used("id.otel", aep.TypeUsage, i+1, 10, costing(1, "USD")))
 			if i < seed%7 { // the adapter may miss some
 				adapter = append(adapter, used([]string{"id", "id.2"}[i/3], aep.TypeUsage, i+1, 10, costing(1, "USD")))
 			}
@@ -95,7 +95,7 @@ func TestATwinCountsOnceUnderTheAdaptersNames(t *testing.T) {
 			adapter[i].Agent, adapter[i].Extra = "claude-code", `"sluiceproject":"shop","sluiceperson":"alice"`
 		}
 		r := newTotalsRig(t)
-		for halves := [][]relaytest.Event{adapter, twin}; len(halves[0])+len(halves[1]) > 0; {
+		for halves := [][]relaytest.Event{adapter, otel}; len(halves[0])+len(halves[1]) > 0; {
 			if i := random.IntN(2); len(halves[i]) > 0 {
 				r.add(halves[i][0])
 				halves[i] = halves[i][1:]
@@ -106,7 +106,7 @@ func TestATwinCountsOnceUnderTheAdaptersNames(t *testing.T) {
 }
 
 // Covers R1747 and R2302.
-func TestATwinOfAnotherOwnerCountsApart(t *testing.T) {
+func TestAnOTelSessionOfAnotherOwnerCountsApart(t *testing.T) {
 	own, other := used("id", aep.TypeUsage, 0, 10, ""), used("id.otel", aep.TypeUsage, 0, 7, "")
 	own.Extra, other.Extra = `"sluiceowner":"alice"`, `"sluiceowner":"bob"`
 	for _, events := range [][]relaytest.Event{{own, other}, {other, own}} {
@@ -117,7 +117,7 @@ func TestATwinOfAnotherOwnerCountsApart(t *testing.T) {
 }
 
 // Covers R2302.
-func TestATwinFindsAResumedSessionBehindADeletedOne(t *testing.T) {
+func TestAnOTelSessionFindsAResumedSessionBehindADeletedOne(t *testing.T) {
 	r := newTotalsRig(t)
 	r.add(used("s", aep.TypeUsage, 0, 100, ""), used("s.otel", aep.TypeUsage, 1, 100, ""))
 	r.add(used("s.3", aep.TypeUsage, 0, 1000, ""), used("s.otel", aep.TypeUsage, 2, 1000, ""))
@@ -132,7 +132,7 @@ func TestAFreeRunCoversOnlyItsOwnTokens(t *testing.T) {
 }
 
 // Covers R2302.
-func TestATwinsCostCoversTheTokensOfBoth(t *testing.T) {
+func TestAnOTelSessionsCostCoversTheTokensOfBoth(t *testing.T) {
 	unpriced, priced := used("s", aep.TypeUsage, 0, 100, ""), used("s.otel", aep.TypeUsage, 0, 100, costing(1, "USD"))
 	for _, events := range [][]relaytest.Event{{unpriced, priced}, {priced, unpriced}} {
 		r := newTotalsRig(t)
@@ -148,7 +148,7 @@ func TestATwinsCostCoversTheTokensOfBoth(t *testing.T) {
 }
 
 // Covers R2302.
-func TestTwinsWithTwoCurrenciesCoverTheirTokensOnce(t *testing.T) {
+func TestOTelSessionsWithTwoCurrenciesCoverTheirTokensOnce(t *testing.T) {
 	r := newTotalsRig(t)
 	r.add(used("s", aep.TypeUsage, 0, 100, costing(1, "EUR")), used("s.otel", aep.TypeUsage, 0, 100, costing(1, "USD")))
 	r.want(map[usage.Names]usage.Amounts{
@@ -178,7 +178,7 @@ func TestAPartCountsOnceAmongItsPair(t *testing.T) {
 }
 
 // Covers R2302.
-func TestATwinRemembersOnlySomeTotalsForItsAdapter(t *testing.T) {
+func TestAnOTelSessionRemembersOnlySomeTotalsForItsAdapter(t *testing.T) {
 	r := newTotalsRig(t)
 	want := map[usage.Names]usage.Amounts{}
 	for i := range uint64(17) {
@@ -196,7 +196,7 @@ func TestATwinRemembersOnlySomeTotalsForItsAdapter(t *testing.T) {
 
 // A save may end between the two halves, so that the twin's item is from before the adapter's
 // first event, which the totals have. Covers R2302 and R1603.
-func TestATwinsTotalsMoveOnceAfterAnUnfinishedSave(t *testing.T) {
+func TestAnOTelSessionsTotalsMoveOnceAfterAnUnfinishedSave(t *testing.T) {
 	r := newTotalsRig(t)
 	r.add(used("s.otel", aep.TypeUsage, 0, 10, ""))
 	older := r.table.Item("s.otel")

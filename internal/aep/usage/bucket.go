@@ -84,8 +84,8 @@ func (s *NodeTotals) UseBucket(has bool) {
 		return
 	}
 	s.hasBucket = has
-	s.eachBookLocked(func(_ string, b *FleetTotals) {
-		b.recent = recentPostings{isKept: has, dropped: TimedPlace{Millis: time.Now().UnixMilli()}}
+	s.eachFleetLocked(func(_ string, b *FleetTotals) {
+		b.recent = recentUpdates{isKept: has, dropped: TimedPlace{Millis: time.Now().UnixMilli()}}
 		for date, d := range b.days {
 			b.changedLocked(date, d)
 		}
@@ -101,7 +101,7 @@ func (s *NodeTotals) keepPages(keep bool) {
 		return
 	}
 	s.keepsPages = keep
-	s.eachBookLocked(func(_ string, b *FleetTotals) {
+	s.eachFleetLocked(func(_ string, b *FleetTotals) {
 		for date := range b.days {
 			b.unsaved[date] = struct{}{}
 		}
@@ -110,7 +110,7 @@ func (s *NodeTotals) keepPages(keep bool) {
 
 // hasSavedPagesLocked reports whether the checkpoint has any day's pages.
 func (s *NodeTotals) hasSavedPagesLocked() (has bool) {
-	s.eachBookLocked(func(_ string, b *FleetTotals) {
+	s.eachFleetLocked(func(_ string, b *FleetTotals) {
 		for _, stored := range b.stored {
 			has = has || len(stored.pages) > 0
 		}
@@ -162,7 +162,7 @@ func (s *NodeTotals) Pull(p Pulled, read Progress, now time.Time) {
 	if len(s.sharing.postponed) == 0 {
 		s.compareExtentsLocked(read.Boot)
 	}
-	s.eachBookLocked(func(_ string, b *FleetTotals) { b.recent.expire(now.UnixMilli()) })
+	s.eachFleetLocked(func(_ string, b *FleetTotals) { b.recent.expire(now.UnixMilli()) })
 }
 
 // beginPullLocked returns the items to merge: the new ones, and those that were postponed.
@@ -170,7 +170,7 @@ func (s *NodeTotals) beginPullLocked(p Pulled) map[history.ItemKey]pulledItem {
 	items := map[history.ItemKey]pulledItem{}
 	if p.Whole {
 		s.sharing = sharing{knowsMore: true}
-		s.eachBookLocked(func(_ string, b *FleetTotals) {
+		s.eachFleetLocked(func(_ string, b *FleetTotals) {
 			clear(b.inBucket)
 			for _, page := range b.receipts.pages {
 				page.outdated = true
@@ -242,11 +242,11 @@ func (b *FleetTotals) pullDayLocked(date Day, it pulledItem, readUpTo uint64) (k
 	if it.Data == nil { // another node has expired it, as this one is about to
 		delete(b.inBucket, date)
 		if d := b.days[date]; d != nil {
-			b.inBucket[date] = d.version
+			b.inBucket[date] = d.dayMeta
 		}
 		return false, false
 	}
-	b.inBucket[date] = version{}
+	b.inBucket[date] = dayMeta{}
 	if date < b.first {
 		return true, false
 	}
@@ -254,16 +254,16 @@ func (b *FleetTotals) pullDayLocked(date Day, it pulledItem, readUpTo uint64) (k
 	if theirs == nil {
 		return true, b.days[date] == nil
 	}
-	stored := theirs.version
+	stored := theirs.dayMeta
 	b.inBucket[date] = stored
 	lacksEvents = b.mergeLocked(date, theirs, readUpTo)
 
-	expected := stored.weight
+	expected := stored.version
 	for _, p := range b.recent.after(date, stored.written) {
-		expected = sum(expected, p.weight())
+		expected = sum(expected, p.versionIncrease())
 	}
 	ours := b.days[date]
-	return ours.weight > expected || ours.vague < stored.vague, lacksEvents
+	return ours.version > expected || ours.coarse < stored.coarse, lacksEvents
 }
 
 // dayOfShared returns nil for a damaged item.
@@ -329,27 +329,27 @@ func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) e
 	// The extent is cut first and written last, so that it never promises more than the days have.
 	own := sharedExtent{extent: s.extentLocked(), boot: read.Boot, millis: read.Millis}
 	stored, postponed := s.sharing.extent, maps.Clone(s.sharing.postponed)
-	books := maps.Clone(s.byFleet)
+	fleets := maps.Clone(s.byFleet)
 	s.mu.Unlock()
 
 	var errs []error
-	for fleet, b := range books {
+	for fleet, b := range fleets {
 		lacksDay := false
-		for _, u := range b.unshared(fleet) {
-			_, isDay := ParseDay(u.key.Name)
+		for _, w := range b.unshared(fleet) {
+			_, isDay := ParseDay(w.key.Name)
 			if lacksDay && !isDay {
 				// A receipt no longer corrects the events that it has. A start that found
 				// one ahead of its day would count a resend among them.
 				break
 			}
-			if _, isAhead := postponed[u.key]; isAhead {
+			if _, isAhead := postponed[w.key]; isAhead {
 				lacksDay = lacksDay || isDay
 				continue
 			}
-			err := write(history.Item{ItemKey: u.key, Data: u.pack()})
+			err := write(history.Item{ItemKey: w.key, Data: w.pack()})
 			if err == nil {
 				b.mu.Lock()
-				u.noteWrittenLocked()
+				w.noteWrittenLocked()
 				b.mu.Unlock()
 				continue
 			}
@@ -393,7 +393,7 @@ func (s *NodeTotals) pushExtent(own, stored *sharedExtent, write func(history.It
 }
 
 // update is an item that the bucket needs.
-type update struct {
+type bucketWrite struct {
 	key               history.ItemKey
 	pack              func() []byte // returns nil if the item must go
 	noteWrittenLocked func()
@@ -401,7 +401,7 @@ type update struct {
 
 // unshared returns the book's updates. Days come before receipts, which must not get ahead
 // of them.
-func (b *FleetTotals) unshared(fleet string) (updates []update) {
+func (b *FleetTotals) unshared(fleet string) (writes []bucketWrite) {
 	b.packPages()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -410,7 +410,7 @@ func (b *FleetTotals) unshared(fleet string) (updates []update) {
 	}
 	for date := range b.inBucket {
 		if date < b.first {
-			updates = append(updates, update{keyOf(date), func() []byte { return nil }, func() { delete(b.inBucket, date) }})
+			writes = append(writes, bucketWrite{keyOf(date), func() []byte { return nil }, func() { delete(b.inBucket, date) }})
 		}
 	}
 	for date, d := range b.days {
@@ -419,10 +419,10 @@ func (b *FleetTotals) unshared(fleet string) (updates []update) {
 		}
 		packed := d.packed()
 		shared := sharedDay{packed.outline, packed.pages}
-		updates = append(updates, update{
+		writes = append(writes, bucketWrite{
 			key:               keyOf(date),
 			pack:              func() []byte { return fields.Write(formatVersion, shared.describe) },
-			noteWrittenLocked: func() { b.inBucket[date] = packed.version },
+			noteWrittenLocked: func() { b.inBucket[date] = packed.dayMeta },
 		})
 	}
 	for number, page := range b.receipts.pages {
@@ -430,20 +430,20 @@ func (b *FleetTotals) unshared(fleet string) (updates []update) {
 			continue
 		}
 		data, changes := page.pack(), page.changes
-		updates = append(updates, update{
+		writes = append(writes, bucketWrite{
 			key:               pageKey(fleet, receiptsName, number),
 			pack:              func() []byte { return data },
 			noteWrittenLocked: func() { page.shared, page.outdated = changes, false },
 		})
 	}
-	return updates
+	return writes
 }
 
 // improves reports whether a day should replace a stored copy with which it has been merged.
 // Less detail is an improvement too: it is what keeps the bucket within the budget.
-func (v version) improves(stored version) bool {
-	if v.weight != stored.weight {
-		return v.weight > stored.weight
+func (v dayMeta) improves(stored dayMeta) bool {
+	if v.version != stored.version {
+		return v.version > stored.version
 	}
-	return v.written.compare(stored.written) > 0 || v.vague < stored.vague || v.detail > stored.detail
+	return v.written.compare(stored.written) > 0 || v.coarse < stored.coarse || v.detail > stored.detail
 }

@@ -16,7 +16,7 @@ type clusterRig struct {
 	boot    string
 	began   time.Duration // after noon, of the log
 	changes []*Change
-	bucket  shelf
+	bucket  itemStore
 	nodes   []*node
 	all     *FleetTotals // has every event
 }
@@ -25,11 +25,11 @@ type node struct {
 	*NodeTotals
 	r    *clusterRig
 	read uint64
-	seen shelf // the bucket at the last sync
+	seen itemStore // the bucket at the last sync
 }
 
 func newClusterRig(t *testing.T) *clusterRig {
-	return &clusterRig{t: t, boot: "first", bucket: shelf{}, all: NewNodeTotals(9, noon).Of("f")}
+	return &clusterRig{t: t, boot: "first", bucket: itemStore{}, all: NewNodeTotals(9, noon).Of("f")}
 }
 
 func (r *clusterRig) placeOf(batch uint64) TimedPlace {
@@ -48,7 +48,7 @@ func (r *clusterRig) publish(n int) {
 }
 
 // start starts a node on a log that has lost the batches up to a number.
-func (r *clusterRig) start(days int, trimmed uint64, checkpoint shelf) *node {
+func (r *clusterRig) start(days int, trimmed uint64, checkpoint itemStore) *node {
 	n := &node{NodeTotals: NewNodeTotals(days, noon), r: r, read: trimmed}
 	n.UseBucket(true)
 	n.ChangeLog()
@@ -72,7 +72,7 @@ func (n *node) readTo(batch uint64) {
 func (n *node) pull() (p Pulled) {
 	p.Whole = n.seen == nil
 	if p.Whole {
-		n.seen = shelf{}
+		n.seen = itemStore{}
 	}
 	for key := range n.seen {
 		if n.r.bucket[key] == nil {
@@ -96,7 +96,7 @@ func (n *node) sync() (written int) {
 	n.Pull(n.pull(), read, time.UnixMilli(now))
 	err := n.Push(read, false, func(it history.Item) error {
 		written++
-		for _, sh := range []shelf{n.r.bucket, n.seen} {
+		for _, sh := range []itemStore{n.r.bucket, n.seen} {
 			sh[it.ItemKey] = it.Data
 			if it.Data == nil {
 				delete(sh, it.ItemKey)
@@ -175,8 +175,8 @@ func TestEveryNodeGetsWhatOneHasCounted(t *testing.T) {
 }
 
 // outlinesOf returns a node's checkpoint, which has no pages, or nothing.
-func outlinesOf(n *node, exists bool) shelf {
-	saved := shelf{}
+func outlinesOf(n *node, exists bool) itemStore {
+	saved := itemStore{}
 	if exists {
 		n.Advance(n.read)
 		n.Discard()
@@ -327,13 +327,13 @@ func TestAResendCountsOnceIfItsDayCouldNotBeWritten(t *testing.T) {
 // Covers R3041.
 func TestTheCheckpointHasThePagesWhileTheBucketIsFull(t *testing.T) {
 	r := newClusterRig(t)
-	n := r.start(9, 0, shelf{})
+	n := r.start(9, 0, itemStore{})
 	r.publish(4)
 	n.readTo(r.last())
 	outlines := len(n.Items(true))
 
 	err := n.Push(Progress{Boot: r.boot, Batch: n.read}, true, func(history.Item) error { return history.ErrBucketFull })
-	checkpoint := shelf{}
+	checkpoint := itemStore{}
 	for _, it := range n.Items(true) {
 		checkpoint[it.ItemKey] = it.Data
 	}
@@ -354,7 +354,7 @@ func TestTheCheckpointHasThePagesWhileTheBucketIsFull(t *testing.T) {
 // Covers R3041. Only a node that writes learns that the bucket is full.
 func TestANodeWritesIfAnotherKeepsFailing(t *testing.T) {
 	r := newClusterRig(t)
-	failing, other := r.start(9, 0, shelf{}), r.start(9, 0, shelf{})
+	failing, other := r.start(9, 0, itemStore{}), r.start(9, 0, itemStore{})
 	r.publish(4)
 	r.settle()
 	for round := 1; round <= maxUnfinished; round++ {

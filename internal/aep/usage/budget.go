@@ -38,22 +38,22 @@ type size struct {
 // has most gives up detail, on its oldest days first; no amount leaves its sum. Fit is cheap
 // if there is nothing to fold, but may otherwise take a while: never call it on a loop.
 func (s *NodeTotals) Fit(now time.Time) {
-	books := s.all()
-	for _, b := range books {
+	fleets := s.all()
+	for _, b := range fleets {
 		b.closeEarlierDays()
 		for date := b.measure().withHours; date <= DayOf(now.UnixMilli())-hourlyDays; date = b.measure().withHours {
 			b.reduce(date, byDay)
 		}
 	}
-	for s.reduceLargest(books) {
+	for s.reduceLargest(fleets) {
 	}
 }
 
 // reduceLargest reduces one day if the books are over their budget, and reports whether it has.
-func (s *NodeTotals) reduceLargest(books []*FleetTotals) bool {
+func (s *NodeTotals) reduceLargest(fleets []*FleetTotals) bool {
 	var all, mostCells, mostBytes size
 	var hasMostCells, hasMostBytes *FleetTotals
-	for _, b := range books {
+	for _, b := range fleets {
 		size := b.measure()
 		all.extraCells += size.extraCells
 		all.bytes += size.bytes
@@ -136,7 +136,7 @@ func (b *FleetTotals) reduce(date Day, to detail) {
 	if b.days[date] != d { // another copy has replaced it, and will be measured again
 		return
 	}
-	if d.version != before.version {
+	if d.dayMeta != before.dayMeta {
 		less = d.packed().reduced(to)
 	}
 	b.days[date] = less

@@ -40,7 +40,7 @@ type Spending struct {
 }
 
 // posting is one change to one day, after the receipts have corrected it.
-type posting struct {
+type update struct {
 	at      TimedPlace
 	date    Day // of the arrival
 	names   Names
@@ -50,7 +50,7 @@ type posting struct {
 }
 
 // weight returns by how much the posting makes its day heavier.
-func (p *posting) weight() int64 {
+func (p *update) versionIncrease() int64 {
 	if p.to != nil {
 		return 0
 	}

@@ -15,12 +15,12 @@ const (
 )
 
 // version says how much a copy of a day knows, so that two copies can be compared.
-type version struct {
+type dayMeta struct {
 	written TimedPlace // the latest event that it has counted
-	weight  int64      // of all its amounts
+	version int64      // of all its amounts
 	// vague is the part of the weight that came from an outline, and so lacks its real
 	// time and perhaps its names.
-	vague  int64
+	coarse int64
 	detail detail
 }
 
@@ -29,7 +29,7 @@ type version struct {
 // It is packed, open or both. A day that only version 1.1.0 has written has an outline and
 // no pages until something changes it.
 type day struct {
-	version
+	dayMeta
 	// The stored forms. Each is immutable, and nil if the open table has changed it.
 	outline []byte
 	pages   [][]byte
@@ -48,9 +48,9 @@ func dayOfOutline(data []byte) (*day, error) {
 	d := &day{outline: data, loaded: o.written}
 	d.written = o.written
 	for _, l := range o.lines {
-		d.weight = sum(d.weight, l.Version())
+		d.version = sum(d.version, l.Version())
 	}
-	d.vague = d.weight
+	d.coarse = d.version
 	d.detail = byDay
 	return d, nil
 }
@@ -64,10 +64,10 @@ func dayOfPages(pages [][]byte) (*day, error) {
 			return nil, err
 		}
 		d.written = later(d.written, p.written)
-		d.vague = max(d.vague, p.vague)
+		d.coarse = max(d.coarse, p.coarse)
 		d.detail = max(d.detail, p.detail)
 		for i, c := range p.cells {
-			d.weight = sum(d.weight, c.Version())
+			d.version = sum(d.version, c.Version())
 			if i > 0 && p.cells[i-1].line == c.line && c.slot.hour != anyHour {
 				d.extraCells++
 			}
@@ -155,9 +155,9 @@ func (d *day) add(names Names, c cell) Names {
 }
 
 // post applies a posting, and replaces its names with ones that share no event's bytes.
-func (d *day) post(p *posting) {
+func (d *day) apply(p *update) {
 	d.written = TimedPlace{p.at.Batch, p.at.Index, max(p.at.Millis, d.written.Millis)}
-	d.weight = sum(d.weight, p.weight())
+	d.version = sum(d.version, p.versionIncrease())
 	if p.to == nil {
 		p.names = d.add(p.names, cell{p.slot, p.amounts})
 		return
@@ -193,8 +193,8 @@ func (d *day) absorb(other *day) {
 			d.adjust(restore(names), lacking[names])
 		}
 	}
-	d.vague = sum(d.vague, max(other.weight-d.weight, 0))
-	d.weight = other.weight
+	d.coarse = sum(d.coarse, max(other.version-d.version, 0))
+	d.version = other.version
 	d.written = other.written
 	d.loaded = other.written
 	d.outline = nil
@@ -220,7 +220,7 @@ func (d *day) packPage() bool {
 		return false
 	}
 	p := d.open.page(number)
-	p.version = d.version
+	p.dayMeta = d.dayMeta
 	d.pages[number] = p.pack()
 	return true
 }
@@ -252,17 +252,17 @@ func (d *day) reduced(to detail) *day {
 		cell
 	}
 	var cells []found
-	weights := map[Names]int64{}
+	sizes := map[Names]int64{}
 	d.each(func(names Names, c cell) {
 		if c.Amounts != (Amounts{}) {
 			cells = append(cells, found{names, c})
-			weights[names] = sum(weights[names], c.Version())
+			sizes[names] = sum(sizes[names], c.Version())
 		}
 	})
 	if to == largestLines {
-		slices.SortStableFunc(cells, func(a, b found) int { return cmp.Compare(weights[b.names], weights[a.names]) })
+		slices.SortStableFunc(cells, func(a, b found) int { return cmp.Compare(sizes[b.names], sizes[a.names]) })
 	}
-	less := &day{version: d.version, loaded: d.loaded, open: newLineTable(to.bounds())}
+	less := &day{dayMeta: d.dayMeta, loaded: d.loaded, open: newLineTable(to.bounds())}
 	less.detail = to
 	for _, c := range cells {
 		less.add(c.names, c.cell)

@@ -52,7 +52,7 @@ func (x *extent) beginsBefore(other *extent) bool {
 
 func (s *NodeTotals) extentLocked() extent {
 	x := extent{since: s.since, through: s.through}
-	s.eachBookLocked(func(fleet string, b *FleetTotals) {
+	s.eachFleetLocked(func(fleet string, b *FleetTotals) {
 		if b.since > s.since {
 			x.fleets = append(x.fleets, fleetSince{fleet, b.since})
 		}
@@ -86,7 +86,7 @@ func (s *NodeTotals) extendBackLocked(x *extent) {
 	for _, f := range x.fleets {
 		s.ofLocked(f.name)
 	}
-	s.eachBookLocked(func(fleet string, b *FleetTotals) {
+	s.eachFleetLocked(func(fleet string, b *FleetTotals) {
 		if since := min(own.sinceOf(fleet), x.sinceOf(fleet)); since != noDay.millis() {
 			b.since = since
 		}

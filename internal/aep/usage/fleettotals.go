@@ -23,48 +23,48 @@ type FleetTotals struct {
 	stored  map[Day]*storedDay
 
 	// Guarded by mu. How the bucket differs; see bucket.go.
-	inBucket map[Day]version
-	recent   recentPostings
+	inBucket map[Day]dayMeta
+	recent   recentUpdates
 }
 
 // Add makes the change that one event causes, except on days that have counted it.
 func (b *FleetTotals) Add(at TimedPlace, change *Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var room [2]posting
-	postings := room[:0]
+	var room [2]update
+	updates := room[:0]
 	for _, m := range change.Moves {
 		if b.days[m.Day] != nil {
 			to := m.To.kept()
-			postings = append(postings, posting{at: at, date: m.Day, names: m.Names, amounts: m.Amounts, to: &to})
+			updates = append(updates, update{at: at, date: m.Day, names: m.Names, amounts: m.Amounts, to: &to})
 		}
 	}
 	if spent := &change.Spent; DayOf(at.Millis) >= b.first {
-		p := posting{at: at, date: DayOf(at.Millis), names: spent.Names, slot: slotOf(spent.Millis, at.Millis)}
+		p := update{at: at, date: DayOf(at.Millis), names: spent.Names, slot: slotOf(spent.Millis, at.Millis)}
 		p.amounts = b.receipts.correct(at, spent)
 		// Even if its receipt has left nothing, the day must get the event's timed place. A receipt
 		// corrects an event only once, and the log may be read again.
 		if spent.Amounts != (Amounts{}) {
-			postings = append(postings, p)
+			updates = append(updates, p)
 		}
 	}
 	// The first posting gives its day the event's timed place, so all are judged before any is applied.
-	postings = slices.DeleteFunc(postings, func(p posting) bool {
+	updates = slices.DeleteFunc(updates, func(p update) bool {
 		d := b.days[p.date]
 		return d != nil && d.written.covers(at)
 	})
-	for i := range postings {
-		b.postLocked(&postings[i])
+	for i := range updates {
+		b.applyLocked(&updates[i])
 	}
 }
 
-func (b *FleetTotals) postLocked(p *posting) {
+func (b *FleetTotals) applyLocked(p *update) {
 	d := b.days[p.date]
 	if d == nil {
 		d = new(day)
 		b.days[p.date] = d
 	}
-	d.post(p)
+	d.apply(p)
 	p.at = d.written // whose time never goes back, so that it compares with another copy's
 	b.recent.add(p)
 	b.changedLocked(p.date, d)
@@ -150,6 +150,6 @@ func (b *FleetTotals) clear() {
 	b.resized = true
 	b.unsaved = map[Day]struct{}{}
 	b.stored = map[Day]*storedDay{}
-	b.inBucket = map[Day]version{}
-	b.recent = recentPostings{isKept: b.recent.isKept}
+	b.inBucket = map[Day]dayMeta{}
+	b.recent = recentUpdates{isKept: b.recent.isKept}
 }

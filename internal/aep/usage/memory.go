@@ -17,7 +17,7 @@ const (
 func (b *FleetTotals) Bytes() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	n := b.receipts.bytes() + int64(cap(b.recent.postings))*int64(unsafe.Sizeof(posting{}))
+	n := b.receipts.bytes() + int64(cap(b.recent.updates))*int64(unsafe.Sizeof(update{}))
 	if !b.resized {
 		return n + b.size.heapBytes
 	}

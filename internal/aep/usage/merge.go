@@ -24,38 +24,38 @@ func (b *FleetTotals) mergeLocked(date Day, theirs *day, readUpTo uint64) (lacks
 	}
 	// To compare both at the same place, theirs gets what has happened here since.
 	since := b.recent.after(date, theirs.written)
-	caughtUp := theirs.version
+	caughtUp := theirs.dayMeta
 	for i := range since {
-		caughtUp.weight = sum(caughtUp.weight, since[i].weight())
+		caughtUp.version = sum(caughtUp.version, since[i].versionIncrease())
 		caughtUp.written = ours.written
 	}
 	hasAllSince := b.recent.reaches(theirs.written) && theirs.written.compare(ours.loaded) >= 0
 	theyAreEarlier := theirs.written.compare(ours.written) < 0
 	theyAreUnread := theirs.written.compare(ours.written) > 0 && theirs.written.Batch > readUpTo
 
-	heavier, lighter := ours, theirs
-	heavy, light := ours.version, caughtUp
-	order := cmp.Or(cmp.Compare(caughtUp.weight, ours.weight), caughtUp.written.compare(ours.written))
+	higher, lower := ours, theirs
+	high, low := ours.dayMeta, caughtUp
+	order := cmp.Or(cmp.Compare(caughtUp.version, ours.version), caughtUp.written.compare(ours.written))
 	if order > 0 {
-		heavier, lighter = theirs, ours
-		heavy, light = light, heavy
+		higher, lower = theirs, ours
+		high, low = low, high
 		lacksEvents = theyAreEarlier && !hasAllSince
 	} else {
 		lacksEvents = theyAreUnread
 	}
-	lighterIsFiner := sum(light.vague, heavy.weight-light.weight) < heavy.vague
-	if heavier == ours && !lighterIsFiner {
+	lowerIsFiner := sum(low.coarse, high.version-low.version) < high.coarse
+	if higher == ours && !lowerIsFiner {
 		return lacksEvents
 	}
 
 	for i := range since {
-		theirs.post(&since[i])
+		theirs.apply(&since[i])
 	}
-	result := heavier
-	if lighterIsFiner {
-		result = lighter
+	result := higher
+	if lowerIsFiner {
+		result = lower
 		if order != 0 {
-			lighter.absorb(heavier)
+			lower.absorb(higher)
 		}
 	}
 	b.days[date] = result
@@ -66,54 +66,54 @@ func (b *FleetTotals) mergeLocked(date Day, theirs *day, readUpTo uint64) (lacks
 const (
 	// A node looks at the bucket every few seconds, so another's copy is seldom older than this.
 	recentMillis = 45_000
-	// maxRecentPostings take about 5 MB.
-	maxRecentPostings = 1 << 15
+	// maxRecentUpdates take about 5 MB.
+	maxRecentUpdates = 1 << 15
 )
 
-// recentPostings are a book's latest postings. With them, a node can take a copy that
+// recentUpdates are a book's latest postings. With them, a node can take a copy that
 // another node wrote a moment ago without losing what it has counted since.
-type recentPostings struct {
-	isKept   bool // only with a bucket
-	postings []posting
-	dropped  TimedPlace // the latest that is gone
+type recentUpdates struct {
+	isKept  bool // only with a bucket
+	updates []update
+	dropped TimedPlace // the latest that is gone
 }
 
-func (r *recentPostings) add(p *posting) {
+func (r *recentUpdates) add(p *update) {
 	if !r.isKept {
 		return
 	}
-	if len(r.postings) == maxRecentPostings {
-		r.drop(maxRecentPostings / 4)
+	if len(r.updates) == maxRecentUpdates {
+		r.drop(maxRecentUpdates / 4)
 	}
-	r.postings = append(r.postings, *p)
+	r.updates = append(r.updates, *p)
 }
 
 // expire drops the postings that are too old at a time.
-func (r *recentPostings) expire(now int64) {
-	old := slices.IndexFunc(r.postings, func(p posting) bool { return now-p.at.Millis < recentMillis })
+func (r *recentUpdates) expire(now int64) {
+	old := slices.IndexFunc(r.updates, func(p update) bool { return now-p.at.Millis < recentMillis })
 	if old < 0 {
-		old = len(r.postings)
+		old = len(r.updates)
 	}
 	r.drop(old)
 }
 
-func (r *recentPostings) drop(n int) {
+func (r *recentUpdates) drop(n int) {
 	if n > 0 {
-		r.dropped = later(r.dropped, r.postings[n-1].at)
-		r.postings = slices.Clone(r.postings[n:])
+		r.dropped = later(r.dropped, r.updates[n-1].at)
+		r.updates = slices.Clone(r.updates[n:])
 	}
 }
 
 // reaches reports whether all postings after a timed place are there.
-func (r *recentPostings) reaches(s TimedPlace) bool { return r.isKept && s.compare(r.dropped) >= 0 }
+func (r *recentUpdates) reaches(s TimedPlace) bool { return r.isKept && s.compare(r.dropped) >= 0 }
 
 // after returns a day's postings that are later than a copy's timed place. Their batches cannot
 // tell that: those of a log that has been replaced may have the higher numbers.
-func (r *recentPostings) after(date Day, s TimedPlace) (postings []posting) {
-	for _, p := range r.postings {
+func (r *recentUpdates) after(date Day, s TimedPlace) (updates []update) {
+	for _, p := range r.updates {
 		if p.date == date && p.at.compare(s) > 0 {
-			postings = append(postings, p)
+			updates = append(updates, p)
 		}
 	}
-	return postings
+	return updates
 }

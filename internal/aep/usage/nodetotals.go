@@ -93,8 +93,8 @@ func (s *NodeTotals) all() []*FleetTotals {
 	return slices.Collect(maps.Values(s.byFleet))
 }
 
-// eachBookLocked calls visit in the order of the fleets' names, with each book's mutex held.
-func (s *NodeTotals) eachBookLocked(visit func(fleet string, b *FleetTotals)) {
+// eachFleetLocked calls visit in the order of the fleets' names, with each book's mutex held.
+func (s *NodeTotals) eachFleetLocked(visit func(fleet string, b *FleetTotals)) {
 	for _, fleet := range slices.Sorted(maps.Keys(s.byFleet)) {
 		b := s.byFleet[fleet]
 		b.mu.Lock()
@@ -154,16 +154,16 @@ func (s *NodeTotals) NoteLoss(fleet string, batch uint64, millis func() int64) {
 	if uncounted {
 		s.lost = max(s.lost, batch)
 	}
-	books := s.byFleet
+	fleets := s.byFleet
 	switch {
 	case fleet != "":
-		books = map[string]*FleetTotals{fleet: s.ofLocked(fleet)}
+		fleets = map[string]*FleetTotals{fleet: s.ofLocked(fleet)}
 	case uncounted && millis() == 0:
 		s.since = 0
 	case uncounted:
 		s.since = max(s.since, millis())
 	}
-	for _, b := range books {
+	for _, b := range fleets {
 		b.mu.Lock()
 		if fleet != "" && uncounted {
 			b.since = max(b.since, millis())

@@ -13,7 +13,7 @@ const pageLines = 1024
 // page is a run of a day's lines in their stored form. It needs no other page to be read.
 type page struct {
 	// Those of the day, when the page last changed.
-	version
+	dayMeta
 
 	names []string
 	keys  []lineKey // with indexes into names
@@ -36,9 +36,9 @@ func unpackPage(data []byte) (p page, err error) {
 // describe is the stored format. The weight is left out, because the cells add up to it.
 func (p *page) describe(c *fields.Codec) {
 	p.written.describe(c)
-	fields.Number(c, &p.vague)
+	fields.Number(c, &p.coarse)
 	fields.Number(c, &p.detail)
-	c.Require(p.vague >= 0 && p.detail <= largestLines)
+	c.Require(p.coarse >= 0 && p.detail <= largestLines)
 	fields.List(c, &p.names, fields.Text)
 	fields.List(c, &p.keys, func(c *fields.Codec, key *lineKey) {
 		for i := range key {

@@ -21,7 +21,7 @@ const maxOpenRuns = 8
 type receipt struct {
 	session uint64
 	written TimedPlace
-	weight  int64 // of the summary, after the latest event
+	version int64 // of the summary, after the latest event
 
 	counted extentOfEvents
 	// forgotten is what was counted before the summary was lost; zero if it never was.
@@ -45,20 +45,20 @@ type openRun struct {
 
 // correct returns the part of an event's spending that the totals do not have yet.
 func (r *receipt) correct(s *Spending) Amounts {
-	if s.Before < r.weight {
+	if s.Before < r.version {
 		r.forgotten = r.counted
 		for i := range r.runs {
 			r.runs[i].forgotten = true
 		}
 	}
-	r.weight = s.After
+	r.version = s.After
 
 	if !s.Renumbered && s.Position.Less(r.forgotten.next) {
 		if s.Millis <= r.forgotten.millis {
 			return Amounts{} // a resend
 		}
 		// A new event at an old position: another session has the name now.
-		*r = receipt{session: r.session, written: r.written, weight: r.weight}
+		*r = receipt{session: r.session, written: r.written, version: r.version}
 	}
 	if s.Position.Epoch > r.counted.next.Epoch { // its runs may have the old names
 		r.runs = nil
@@ -128,7 +128,7 @@ func (r *receipt) endRun(s *Spending) Amounts {
 func (r *receipt) describe(c *fields.Codec) {
 	c.Hash(&r.session)
 	r.written.describe(c)
-	fields.Number(c, &r.weight)
+	fields.Number(c, &r.version)
 	for _, x := range []*extentOfEvents{&r.counted, &r.forgotten} {
 		fields.Number(c, &x.next.Epoch)
 		fields.Number(c, &x.next.Seq)

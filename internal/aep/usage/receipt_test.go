@@ -10,14 +10,14 @@ import (
 // sessionRig plays the summary of one session, and restarts the books after each event.
 type sessionRig struct {
 	t     *testing.T
-	saved shelf
+	saved itemStore
 	batch uint64
 	epoch int64
 	// What the summary knows.
 	counted, parts int64
 }
 
-func newSessionRig(t *testing.T) *sessionRig { return &sessionRig{t: t, saved: shelf{}} }
+func newSessionRig(t *testing.T) *sessionRig { return &sessionRig{t: t, saved: itemStore{}} }
 
 func (r *sessionRig) loseSummary() { r.counted, r.parts = 0, 0 }
 

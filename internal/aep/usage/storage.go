@@ -108,7 +108,7 @@ func (s *storedDay) copies() (copies []*day, damaged int) {
 	switch {
 	case err != nil:
 		damaged++
-	case paged != nil && paged.written == outlined.written && paged.weight == outlined.weight:
+	case paged != nil && paged.written == outlined.written && paged.version == outlined.version:
 		paged.outline = s.outline
 	default:
 		copies = append(copies, outlined)
@@ -277,7 +277,7 @@ func (s *NodeTotals) loadExtentLocked(data []byte, last uint64) (intact bool) {
 func (s *NodeTotals) Recounted() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.eachBookLocked(func(_ string, b *FleetTotals) { clear(b.damaged) })
+	s.eachFleetLocked(func(_ string, b *FleetTotals) { clear(b.damaged) })
 }
 
 // Items returns the extent, and the outlines and pages that have changed since they were
@@ -285,7 +285,7 @@ func (s *NodeTotals) Recounted() {
 func (s *NodeTotals) Items(whole bool) (items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.eachBookLocked(func(fleet string, b *FleetTotals) {
+	s.eachFleetLocked(func(fleet string, b *FleetTotals) {
 		if whole {
 			clear(b.stored)
 			for date := range b.days {
@@ -372,7 +372,7 @@ func (s *NodeTotals) ReceiptKeys(whole bool) (keys []history.ItemKey) {
 	if s.hasBucket && !s.keepsPages {
 		return nil
 	}
-	s.eachBookLocked(func(fleet string, b *FleetTotals) {
+	s.eachFleetLocked(func(fleet string, b *FleetTotals) {
 		for number, p := range b.receipts.pages {
 			if whole || p.saved != p.changes {
 				keys = append(keys, pageKey(fleet, receiptsName, number))
@@ -427,7 +427,7 @@ func (s *NodeTotals) Saved(it history.Item) {
 func (s *NodeTotals) Discard() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.eachBookLocked(func(_ string, b *FleetTotals) {
+	s.eachFleetLocked(func(_ string, b *FleetTotals) {
 		clear(b.unsaved)
 		clear(b.stored)
 	})

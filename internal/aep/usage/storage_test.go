@@ -17,7 +17,7 @@ var (
 )
 
 // addAsVersion110 adds tokens to the stored outline alone.
-func (sh shelf) addAsVersion110(at TimedPlace, n int64, names Names) {
+func (sh itemStore) addAsVersion110(at TimedPlace, n int64, names Names) {
 	o := newOpenOutline()
 	if data := sh[todayOutline]; data != nil {
 		stored, _ := unpackOutline(data)
@@ -32,7 +32,7 @@ func (sh shelf) addAsVersion110(at TimedPlace, n int64, names Names) {
 
 // Covers R2304.
 func TestTheLogCanBeReadAgain(t *testing.T) {
-	old, saved := NewNodeTotals(9, noon), shelf{}
+	old, saved := NewNodeTotals(9, noon), itemStore{}
 	for day := range 3 {
 		spend(old.Of("f"), uint64(day+1), day/2, Names{})
 	}
@@ -50,7 +50,7 @@ func TestTheLogCanBeReadAgain(t *testing.T) {
 
 // Covers R2304.
 func TestADayThatChangesDuringItsSaveIsSavedAgain(t *testing.T) {
-	s, saved := NewNodeTotals(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), itemStore{}
 	spend(s.Of("f"), 1, 0, Names{})
 	items := s.Items(false)
 	spend(s.Of("f"), 2, 0, Names{})
@@ -68,7 +68,7 @@ func TestADayThatChangesDuringItsSaveIsSavedAgain(t *testing.T) {
 
 // Covers R2306.
 func TestAnOlderExtentDoesNotReplaceTheOwn(t *testing.T) {
-	s, saved := NewNodeTotals(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), itemStore{}
 	s.Advance(5)
 	saved.save(s)
 	s.Advance(9)
@@ -81,7 +81,7 @@ func TestAnOlderExtentDoesNotReplaceTheOwn(t *testing.T) {
 
 // Covers R2317.
 func TestWhatVersion110HasCountedStaysAndCountsOnce(t *testing.T) {
-	saved := shelf{}
+	saved := itemStore{}
 	saved.addAsVersion110(placeAt(1, 0), 1, Names{"other"})
 	original := saved[todayOutline]
 	s, _ := saved.open(9)
@@ -107,7 +107,7 @@ func TestWhatVersion110HasCountedStaysAndCountsOnce(t *testing.T) {
 
 // Covers R2317.
 func TestAMoveByVersion110IsTakenOver(t *testing.T) {
-	s, saved := NewNodeTotals(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), itemStore{}
 	s.Of("f").Add(placeAt(1, 0), tokens(5, Names{"twin"}))
 	saved.save(s)
 	saved.addAsVersion110(placeAt(2, 0), -5, Names{"twin"})
@@ -118,7 +118,7 @@ func TestAMoveByVersion110IsTakenOver(t *testing.T) {
 
 // Covers R2305 and R2317.
 func TestAnOutlineThatKnowsLessCallsForARecount(t *testing.T) {
-	s, saved := NewNodeTotals(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), itemStore{}
 	s.Of("f").Add(placeAt(1, 0), tokens(5, Names{}))
 	saved.save(s)
 	delete(saved, todayOutline)
@@ -134,7 +134,7 @@ func TestAnOutlineThatKnowsLessCallsForARecount(t *testing.T) {
 // Covers R2305.
 func TestOneIntactFormOfADayIsEnough(t *testing.T) {
 	for damaged, want := range map[history.ItemKey]string{todayOutline: "01-31@12=1", todayPage: "01-31@-1=1"} {
-		s, saved := NewNodeTotals(9, noon), shelf{}
+		s, saved := NewNodeTotals(9, noon), itemStore{}
 		spend(s.Of("f"), 1, 0, Names{})
 		saved.save(s)
 		saved[damaged] = []byte{}
@@ -151,7 +151,7 @@ func TestOneIntactFormOfADayIsEnough(t *testing.T) {
 
 // Covers R2304.
 func TestADamagedDayOfAnotherRelayIsSavedAgain(t *testing.T) {
-	s, saved := NewNodeTotals(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), itemStore{}
 	spend(s.Of("f"), 1, 0, Names{})
 	saved.save(s)
 	intact := saved[todayOutline]
@@ -166,7 +166,7 @@ func TestADamagedDayOfAnotherRelayIsSavedAgain(t *testing.T) {
 
 // FuzzItems gives a record a valid checksum, and offers it as every kind of item.
 func FuzzItems(f *testing.F) {
-	s, saved := NewNodeTotals(1, noon), shelf{}
+	s, saved := NewNodeTotals(1, noon), itemStore{}
 	change := tokens(1, Names{"shop", "alice", "codex", "small", "USD"})
 	change.Spent.Session = 64
 	change.Spent.Run = 1
@@ -195,7 +195,7 @@ func FuzzItems(f *testing.F) {
 			s.LoadBucket(Pulled{Items: items}, "", 9)
 			s.Of("f").Add(TimedPlace{Millis: noon.UnixMilli()}, change)
 			s.Fit(noon.AddDate(1, 0, 0))
-			saved := shelf{}
+			saved := itemStore{}
 			saved.save(s)
 			if _, loaded := saved.open(1); loaded.Damaged > 0 {
 				t.Errorf("after %v, the books store what they cannot read", key)

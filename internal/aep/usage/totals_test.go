@@ -50,10 +50,10 @@ func wantTokens(t *testing.T, b *FleetTotals, key func(Total) string, want strin
 }
 
 // shelf is a checkpoint.
-type shelf map[history.ItemKey][]byte
+type itemStore map[history.ItemKey][]byte
 
 // save stores what has changed, and returns how many items that took.
-func (sh shelf) save(s *NodeTotals) int {
+func (sh itemStore) save(s *NodeTotals) int {
 	items := s.Items(false)
 	for _, key := range s.ReceiptKeys(false) {
 		items = append(items, s.ReceiptItem(key))
@@ -68,7 +68,7 @@ func (sh shelf) save(s *NodeTotals) int {
 	return len(items)
 }
 
-func (sh shelf) items() (items []history.Item) {
+func (sh itemStore) items() (items []history.Item) {
 	for key, data := range sh {
 		items = append(items, history.Item{ItemKey: key, Data: data})
 	}
@@ -76,7 +76,7 @@ func (sh shelf) items() (items []history.Item) {
 }
 
 // open starts a relay that keeps some days.
-func (sh shelf) open(days int) (*NodeTotals, Loaded) {
+func (sh itemStore) open(days int) (*NodeTotals, Loaded) {
 	s := NewNodeTotals(days, noon)
 	s.ChangeLog()
 	loaded := s.Load(sh.items(), 1<<40)
@@ -119,11 +119,11 @@ func TestAReportFindsUsageThatArrivedAfterItsLastDay(t *testing.T) {
 // Covers R2302 and USAGE-3.
 func TestAMoveKeepsTheHours(t *testing.T) {
 	b := NewNodeTotals(9, noon).Of("f")
-	twin, adapter := Names{"twin"}, Names{"adapter"}
-	b.Add(placeAt(1, 0), tokens(5, twin)) // of another session
-	b.Add(placeAt(2, time.Hour), tokens(3, twin))
-	b.Add(placeAt(3, 2*time.Hour), tokens(4, twin))
-	move := &Change{Moves: []Move{{Entry{DayOf(noon.UnixMilli()), twin, Amounts{Input: 7}}, adapter}}}
+	otel, adapter := Names{"twin"}, Names{"adapter"}
+	b.Add(placeAt(1, 0), tokens(5, otel)) // of another session
+	b.Add(placeAt(2, time.Hour), tokens(3, otel))
+	b.Add(placeAt(3, 2*time.Hour), tokens(4, otel))
+	move := &Change{Moves: []Move{{Entry{DayOf(noon.UnixMilli()), otel, Amounts{Input: 7}}, adapter}}}
 	for range 2 { // the log is read again
 		b.Add(placeAt(4, 20*time.Hour), move)
 	}
@@ -133,7 +133,7 @@ func TestAMoveKeepsTheHours(t *testing.T) {
 // Covers R2303 and USAGE-2.
 func TestALargeTeamHasExactRows(t *testing.T) {
 	t.Parallel()
-	s, saved := NewNodeTotals(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), itemStore{}
 	namesOf := func(i int) Names {
 		return Names{fmt.Sprint("project-", i/5), fmt.Sprint("person-", i/50), "coder", fmt.Sprint("model-", i%5), "USD"}
 	}
@@ -156,7 +156,7 @@ func TestALargeTeamHasExactRows(t *testing.T) {
 		}
 	})
 	outline, err := dayOfOutline(saved[outlineKey("f", DayOf(noon.UnixMilli()))])
-	if found != lines+1 || result.NeedsRecount() || err != nil || outline.weight != lines*(lines+1)/2+1 {
+	if found != lines+1 || result.NeedsRecount() || err != nil || outline.version != lines*(lines+1)/2+1 {
 		t.Errorf("%d totals, %+v, outline: %v", found, result, err)
 	}
 	for key, data := range saved {
@@ -193,7 +193,7 @@ func TestADayIsBoundedAndLosesNothing(t *testing.T) {
 
 // Covers R2315.
 func TestOldHoursFoldIntoTheirDays(t *testing.T) {
-	s, saved := NewNodeTotals(400, noon), shelf{}
+	s, saved := NewNodeTotals(400, noon), itemStore{}
 	b := s.Of("f")
 	late := tokens(4, Names{})
 	late.Spent.Millis = noon.Add(-13 * time.Hour).UnixMilli()
@@ -226,7 +226,7 @@ func TestTheFleetWithMostHoursFoldsItsOldest(t *testing.T) {
 
 // Covers R2315.
 func TestBeyondItsMemoryADayKeepsItsLargestLines(t *testing.T) {
-	s, saved := NewNodeTotals(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), itemStore{}
 	const lines = 3 * maxOutlineLines
 	for i := range lines {
 		s.Of("f").Add(placeAt(uint64(i+1), 0), tokens(1, Names{fmt.Sprint(i % 100), fmt.Sprint(i / 100)}))
@@ -245,7 +245,7 @@ func TestBeyondItsMemoryADayKeepsItsLargestLines(t *testing.T) {
 
 // Covers R2306 and R2307.
 func TestOldDaysGo(t *testing.T) {
-	s, saved := NewNodeTotals(2, noon), shelf{}
+	s, saved := NewNodeTotals(2, noon), itemStore{}
 	b := s.Of("f")
 	for day := range 2 {
 		spend(b, uint64(day+1), day, Names{})
@@ -264,7 +264,7 @@ func TestOldDaysGo(t *testing.T) {
 
 // Covers R2307.
 func TestZeroDaysEraseEverything(t *testing.T) {
-	s, saved := NewNodeTotals(2, noon), shelf{}
+	s, saved := NewNodeTotals(2, noon), itemStore{}
 	change := tokens(1, Names{})
 	change.Spent.Session = 1
 	s.Of("f").Add(placeAt(1, 0), change)
@@ -278,7 +278,7 @@ func TestZeroDaysEraseEverything(t *testing.T) {
 
 // Covers R2306.
 func TestALossMovesOnlyItsFleetsCompleteness(t *testing.T) {
-	s, saved := NewNodeTotals(9, noon), shelf{}
+	s, saved := NewNodeTotals(9, noon), itemStore{}
 	hours := func(n time.Duration) func() int64 { return noon.Add(n * time.Hour).UnixMilli }
 	s.Advance(10)
 	s.NoteLoss("", 10, hours(9)) // all of it was counted

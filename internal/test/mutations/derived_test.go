@@ -2,12 +2,12 @@ package mutations
 
 // derivedTrials disable the conditions that keep totals from counting twice, or not at all.
 var derivedTrials = []trial{
-	{"internal/aep/summary", "Twin|Pair", map[string][]mutation{
+	{"internal/aep/summary", "OTelSession|Pair", map[string][]mutation{
 		"internal/aep/summary/totals.go": {
 			{"number that the other half lacks", "«other[i] > 0»", "true"},
 			{"part beyond those that are looked up", "«!reports» && !slices.Contains", "false"},
 			{"part among those that are looked up", "«!slices.Contains(p.parts, m)»", "true"},
-			{"bound of a twin's totals", "«len(l.unpaired) < maxUnpaired»", "true"},
+			{"bound of an OpenTelemetry session's totals", "«len(l.unpaired) < maxUnpaired»", "true"},
 			{"adoption by a later part", "«len(p.parts) != 1»", "len(p.parts) == 0"},
 		},
 	}},
@@ -20,11 +20,11 @@ var derivedTrials = []trial{
 			{"event that a day has counted", "«d != nil && d.written.covers(at)»", "d == nil && false"},
 		},
 		"internal/aep/usage/merge.go": {
-			{"heavier copy wins", "«cmp.Compare(caughtUp.weight, ours.weight)»", "0"},
-			{"finer copy stays", "«sum(light.vague, heavy.weight-light.weight) < heavy.vague»", "light.vague < 0 && heavy.vague < 0"},
+			{"copy with the higher version wins", "«cmp.Compare(caughtUp.version, ours.version)»", "0"},
+			{"finer copy stays", "«sum(low.coarse, high.version-low.version) < high.coarse»", "low.coarse < 0 && high.coarse < 0"},
 		},
 		"internal/aep/usage/receipt.go": {
-			{"lost summary", "«s.Before < r.weight»", "false"},
+			{"lost summary", "«s.Before < r.version»", "false"},
 			{"new session under an old name", "«s.Millis <= r.forgotten.millis»", "true"},
 		},
 		"internal/aep/usage/bucket.go": {

@@ -226,7 +226,7 @@ func TestChainIsRenewed(t *testing.T) {
 			r.awaitTurn(history.SaveWhole)
 		})
 	}
-	flood := func(prefix string) func(*reader, uint64) {
+	overfill := func(prefix string) func(*reader, uint64) {
 		return func(r *reader, _ uint64) {
 			for i := range 6 {
 				r.add(fmt.Sprint(prefix, i, strings.Repeat("x", 90<<10)))
@@ -235,8 +235,8 @@ func TestChainIsRenewed(t *testing.T) {
 			r.expectLoad(nil, x)
 		}
 	}
-	f("size", flood(""))
-	f("transient", flood("~"))
+	f("size", overfill(""))
+	f("transient", overfill("~"))
 	f("age", func(r *reader, _ uint64) {
 		r.turns.mu.Lock()
 		r.turns.heads[0].stored = r.turns.now.Add(-41 * time.Minute)

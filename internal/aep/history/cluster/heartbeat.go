@@ -64,7 +64,7 @@ func (l *Log) beat(ctx context.Context) error {
 			if l.checkAlone() == nil {
 				l.cfg.Logger.Error("not ready, and storing nothing", "error", errOtherStream)
 			}
-			l.twin.Store(new(time.Now()))
+			l.duplicateSeen.Store(new(time.Now()))
 		}
 	}()
 	return err
@@ -94,7 +94,7 @@ func nextAck(ctx context.Context, answers *nats.Subscription) error {
 
 // checkAlone returns an error while two streams store the heartbeats (R864).
 func (l *Log) checkAlone() error {
-	if seen := l.twin.Load(); seen != nil && time.Since(*seen) < silentBeats*l.cfg.Heartbeat {
+	if seen := l.duplicateSeen.Load(); seen != nil && time.Since(*seen) < silentBeats*l.cfg.Heartbeat {
 		return errOtherStream
 	}
 	return nil

@@ -39,8 +39,8 @@ type Log struct {
 	maxPartBytes atomic.Int64
 	// shown is the first identity that State has reported since Follow last
 	// returned. The next Follow holds the stream to it.
-	shown atomic.Pointer[identity]
-	twin  atomic.Pointer[time.Time] // when two streams last stored one heartbeat
+	shown         atomic.Pointer[identity]
+	duplicateSeen atomic.Pointer[time.Time] // when two streams last stored one heartbeat
 
 	turns turns
 	draft *draft // owned by the caller of Save

@@ -122,8 +122,8 @@ func TestOnlyAFleetsOwnLossIsAGap(t *testing.T) {
 		f(inGreen, "g", "g", "(trimmed)gggg")
 		f(began, "g", "", "(trimmed)gggg")
 		f(history.Oldest, "g", "", "gggg")
-		if fate, err := j.CursorStatus(t.Context(), inGreen); fate != history.Expired {
-			t.Errorf("a cursor into a dropped batch is %s (%v)", fate, err)
+		if status, err := j.CursorStatus(t.Context(), inGreen); status != history.Expired {
+			t.Errorf("a cursor into a dropped batch is %s (%v)", status, err)
 		}
 	}
 }
