@@ -10,15 +10,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// This file connects the totals of usage to a cluster's bucket (R2318). Package usage decides
-// what to take from it and what to write.
+// This file connects the totals of usage to the bucket, the key-value store that a cluster's
+// nodes share (R2318). Package usage decides what to merge from it and what to write.
 
 // maxSyncTries bounds how often one sync begins again because another node wrote first.
 const maxSyncTries = 3
 
-// readWholeBucket returns the bucket if a start could read it, or else nil. A start does not
-// depend on that: the next sync brings what is missing, and until then the totals may promise
-// less. The caller holds bucketMu.
+// readWholeBucket reads all of the bucket into d.view at the start of a recovery. It returns
+// the bucket, or nil if there is none or the read failed. The recovery goes on either way: the
+// next sync brings what is missing, and until then the totals may report a later "complete
+// since" time. The caller holds bucketMu.
 func (d *State) readWholeBucket(ctx context.Context, bucket history.Bucket) history.Bucket {
 	if bucket == nil {
 		return nil
@@ -33,9 +34,10 @@ func (d *State) readWholeBucket(ctx context.Context, bucket history.Bucket) hist
 
 // openBucket loads the totals of the bucket that readWholeBucket has returned.
 //
-// leavesLog says that the totals have events of a log that has been replaced. The bucket then
-// gets them at once. The new log's checkpoint will have their sum but no receipts, and a node
-// that started from it would count the adapters' resends.
+// leavesLog says that the totals in memory include events of a log that has been replaced. They
+// are then written to the bucket at once. The new log's checkpoint will have their sums but not
+// the receipts that detect resends, so a node that started from the checkpoint alone would
+// count the adapters' resends again.
 func (d *State) openBucket(ctx context.Context, bucket history.Bucket, log history.State, leavesLog bool) (loaded usage.Loaded) {
 	if bucket == nil {
 		return loaded
@@ -45,13 +47,14 @@ func (d *State) openBucket(ctx context.Context, bucket history.Bucket, log histo
 	loaded = d.hub.Usage.LoadBucket(pulled, log.Boot, log.Last)
 	if leavesLog {
 		read := usage.Progress{Boot: log.Boot, Millis: d.place.Time}
-		_ = d.push(ctx, bucket, d.erased, read, true) // another node was faster, or the next sync reports it
+		// On an error, another node wrote first, or the next sync reports it.
+		_ = d.push(ctx, bucket, d.erased, read, true)
 	}
 	return loaded
 }
 
-// ShareErasures returns once the bucket, if there is one, has all that the journal knows.
-// Any goroutine.
+// ShareErasures writes to the cluster's bucket, if there is one, each erasure of a fleet that
+// the journal knows and the bucket lacks. Any goroutine may call it.
 func (d *State) ShareErasures(ctx context.Context) (err error) {
 	bucket, known := d.journal.Bucket(), d.journal.Erasures()
 	if bucket == nil {
@@ -59,7 +62,8 @@ func (d *State) ShareErasures(ctx context.Context) (err error) {
 	}
 	d.bucketMu.Lock()
 	defer d.bucketMu.Unlock()
-	// Each conflict means that another node has written one of them, so there may be that many.
+	// A conflict may mean that another node has just written one of the erasures, so allow one
+	// more try for each erasure that is missing.
 	for range maxSyncTries + len(known.After(d.view.erasures)) {
 		err = d.view.read(ctx, bucket)
 		if err == nil {
@@ -90,8 +94,9 @@ func (d *State) SyncBucket(ctx context.Context, bucket history.Bucket, urgent bo
 }
 
 func (d *State) syncOnce(ctx context.Context, bucket history.Bucket, urgent bool) error {
-	// A read-back shows in the stats before it changes the boot id, and cannot end while
-	// bucketMu is held. So in this order, the id and the batch belong to one log.
+	// Read the log's boot id before the stats. A recovery sets Restoring before it changes the
+	// id, and cannot finish while bucketMu is held. So if Restoring is not set, the id and the
+	// batch number belong to the same log.
 	read := usage.Progress{Boot: d.journal.State().Boot, Millis: d.journal.Head().Time}
 	stats := d.journal.Stats()
 	if stats.Restoring {
@@ -109,8 +114,9 @@ func (d *State) syncOnce(ctx context.Context, bucket history.Bucket, urgent bool
 	return d.push(ctx, bucket, known, read, urgent)
 }
 
-// pull merges what has been read, unless the bucket has an erasure that this node has yet to
-// apply (DERIVED-8). It returns those that it has applied.
+// pull merges the items that were read from the bucket into the totals, and returns the
+// erasures that this node has applied. If the bucket has an erasure that this node has not
+// applied yet, it merges nothing, and tells the journal to expect that erasure (DERIVED-8).
 func (d *State) pull(read usage.Progress) (known history.Erasures, merged bool) {
 	d.erasedMu.Lock()
 	defer d.erasedMu.Unlock()
@@ -124,15 +130,18 @@ func (d *State) pull(read usage.Progress) (known history.Erasures, merged bool) 
 	return d.erased, true
 }
 
-// push writes what the bucket lacks. known has the erasures as of the merge before it.
+// push writes the erasures and totals that the bucket lacks. known has the erasures that were
+// applied when the bucket's items were last merged.
 func (d *State) push(ctx context.Context, bucket history.Bucket, known history.Erasures, read usage.Progress, urgent bool) error {
 	shareErr := d.view.share(ctx, bucket, known)
 	err := d.hub.Usage.Push(read, urgent, func(it history.Item) error {
 		e := known[it.Fleet]
-		if !d.journal.Erasures()[it.Fleet].Is(e) { // the item may be either fleet's
+		if !d.journal.Erasures()[it.Fleet].Is(e) { // erased since: the item may be the old or the new fleet's
 			return history.ErrBehind
 		}
-		if e.Follows(d.view.erasures[it.Fleet]) { // other nodes could not tell whose it is
+		// The bucket lacks the erasure, so other nodes could not tell that this item belongs to
+		// the new fleet of that name.
+		if e.Follows(d.view.erasures[it.Fleet]) {
 			return shareErr
 		}
 		it.Name = prefixAfter(e) + it.Name

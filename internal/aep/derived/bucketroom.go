@@ -8,8 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// maxRemovals bounds the items that give way in one attempt to write an erasure. Two have
-// enough room, unless a node of 1.3.0 takes it first.
+// maxRemovals bounds how many items are removed from a full bucket in one attempt to write an
+// erasure. Removing two frees enough room, unless a node of release 1.3.0 fills it first.
 const maxRemovals = 4
 
 // extentKey names the item that says since when the bucket's totals are complete.
@@ -17,8 +17,9 @@ var extentKey = history.ItemKey{Kind: history.ItemTotals}
 
 // writeErasure writes an erasure, and in a full bucket makes room for it (R3941, R3942).
 //
-// The items of erased fleets go first, then the extent. Other fleets' days and receipts never
-// do: once the nodes have stopped and the log has expired, the bucket has their only copy.
+// It removes the items of erased fleets first, and then the extent (the item that says since
+// when the totals are complete). It never removes other fleets' days or receipts: once the
+// nodes have stopped and the log has expired, the bucket has their only copy.
 func (v *bucketView) writeErasure(ctx context.Context, bucket history.Bucket, erasure history.Item, known history.Erasures) error {
 	err := v.write(ctx, bucket, erasure)
 	if !errors.Is(err, history.ErrBucketFull) {
@@ -30,7 +31,7 @@ func (v *bucketView) writeErasure(ctx context.Context, bucket history.Bucket, er
 			if errors.Is(err, history.ErrStorageFull) { // another stream could take its room
 				return err
 			}
-			bucket.Rewind() // only a whole read tells the books to write it again
+			bucket.Rewind() // the totals write the extent again only after a full read
 		}
 		if err := v.write(ctx, bucket, history.Item{ItemKey: key}); err != nil {
 			return err
@@ -46,7 +47,8 @@ func (v *bucketView) writeErasure(ctx context.Context, bucket history.Bucket, er
 	return fmt.Errorf("%w; raise the bucket's max_bytes", err)
 }
 
-// removalOrder returns the items that may give way to an erasure, the least needed first.
+// removalOrder returns the items that may be removed to make room for an erasure, the least
+// needed first.
 func (v *bucketView) removalOrder(known history.Erasures) (keys []history.ItemKey) {
 	for key := range v.totals {
 		if v.isErased(key, known) {

@@ -10,8 +10,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// bucketView is what a node has seen of its bucket. It stands between the bucket and the
-// totals, which know nothing of erasures (R3545).
+// bucketView is what a node has seen of the cluster's key-value bucket. Package usage knows
+// nothing of erased fleets, so all reads and writes of totals go through this view, which
+// filters out those fleets' items (R3545).
 type bucketView struct {
 	erasures history.Erasures
 	totals   map[history.ItemKey]struct{} // the keys of all other items
@@ -25,7 +26,9 @@ func newBucketView() bucketView {
 	return bucketView{erasures: history.Erasures{}, totals: map[history.ItemKey]struct{}{}, unmerged: map[history.ItemKey][]byte{}}
 }
 
-// prefixAfter begins the names of the items of the fleet that follows an erasure.
+// prefixAfter returns the prefix for the bucket's item names of a fleet that was created after
+// an erasure of the same name. It keeps the new fleet's items apart from the erased fleet's. It
+// is "" if there was no erasure.
 func prefixAfter(e history.Erasure) string {
 	if e.Batch == 0 {
 		return ""
@@ -70,7 +73,9 @@ func (v *bucketView) note(it history.Item) {
 	}
 }
 
-// take returns the unmerged items that follow the known erasures, under their plain names.
+// take returns the items that were read since the last call, for merging into the totals. It
+// leaves out those from before their fleet's known erasure, and strips the erasure's prefix
+// from the names of the others.
 func (v *bucketView) take(known history.Erasures) usage.Pulled {
 	pulled := usage.Pulled{Whole: v.whole}
 	for key, data := range v.unmerged {
@@ -84,8 +89,8 @@ func (v *bucketView) take(known history.Erasures) usage.Pulled {
 	return pulled
 }
 
-// share writes the erasures that the bucket lacks, and removes the items that precede them.
-// It removes those even if the bucket is full, since that makes room.
+// share writes the known erasures that the bucket lacks, and removes the erased fleets' items.
+// It removes them even if the bucket was too full for an erasure, since that makes room.
 func (v *bucketView) share(ctx context.Context, bucket history.Bucket, known history.Erasures) (err error) {
 	for fleet, e := range known.After(v.erasures) {
 		err = v.writeErasure(ctx, bucket, e.Item(fleet), known)
@@ -112,7 +117,8 @@ func (v *bucketView) removeErased(ctx context.Context, bucket history.Bucket, kn
 	return nil
 }
 
-// isErased reports whether an item precedes one of the known erasures.
+// isErased reports whether an item of the bucket was written before its fleet's known erasure.
+// If the bucket has a later erasure than this node knows, it cannot tell, and reports false.
 func (v *bucketView) isErased(key history.ItemKey, known history.Erasures) bool {
 	e := known[key.Fleet]
 	return !strings.HasPrefix(key.Name, prefixAfter(e)) && !v.erasures[key.Fleet].Follows(e)

@@ -9,8 +9,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-// stored returns a session's summary if it is not in memory. Data is nil if there is none.
-// It blocks.
+// stored returns the stored summary of a session that is not in memory, from the items that
+// wait to be saved or from the catalog on disk. Data is nil if there is none, or if the summary
+// is in memory. It blocks.
 func (d *State) stored(f *hub.Fleet, session string) (history.Item, error) {
 	unsaved, cataloged := f.Summaries.Locate(session)
 	catalog := d.catalog.Load()
@@ -29,9 +30,10 @@ func (d *State) IsCataloged(f *hub.Fleet, session string) bool {
 	return err == nil && it.Data != nil
 }
 
-// LoadSummary brings a session's summary back into memory, so that the next event or claim
-// continues it instead of beginning another (R1602). It blocks. It must not overlap a
-// read-back's start or the applying of a record.
+// LoadSummary loads a session's summary from the catalog on demand, so that the session's next
+// event or claim continues that summary instead of starting a new one (R1602). If it cannot be
+// read, it is forgotten, and the next summary counts as incomplete. LoadSummary blocks. It must
+// not run during Open, or while a record is being applied.
 func (d *State) LoadSummary(f *hub.Fleet, session string) {
 	it, err := d.stored(f, session)
 	if err == nil && it.Data != nil {
@@ -53,15 +55,17 @@ func (d *State) LoadSummary(f *hub.Fleet, session string) {
 	}
 }
 
-// LoadOwner reads a session's owner from the catalog. It takes a summary that cannot be read
-// for none, as LoadSummary will. It blocks, and must not overlap the applying of a record.
+// LoadOwner reads a session's owner from the catalog, without loading the summary. It treats an
+// unreadable summary as missing, as LoadSummary will. It blocks, and must not run while a
+// record is being applied.
 func (d *State) LoadOwner(f *hub.Fleet, session string) {
 	it, _ := d.stored(f, session)
 	f.Summaries.NoteLoadedOwner(session, it)
 }
 
-// TableOf returns a table with a session's summary, if there is one: the fleet's, or a
-// scratch table. It blocks.
+// TableOf returns a table from which to read a session's summary. That is the fleet's own
+// table, unless the summary has left memory: then it is loaded into a temporary table. It
+// blocks.
 func (d *State) TableOf(f *hub.Fleet, session string) (*summary.Table, error) {
 	it, err := d.stored(f, session)
 	if err != nil || it.Data == nil {

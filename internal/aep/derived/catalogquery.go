@@ -30,7 +30,8 @@ type CatalogQuery struct {
 // Cataloged is the answer to a CatalogQuery.
 type Cataloged struct {
 	Table *summary.Table // a scratch table; nil if all summaries are in memory
-	// Unless Cutoff is zero, summaries that were written before it may be left.
+	// If Cutoff is not zero, the query stopped early, and there may be more summaries that were
+	// last written before that place.
 	Cutoff  summary.Place
 	Damaged bool // some could not be read
 }
@@ -38,8 +39,9 @@ type Cataloged struct {
 // Stepper calls step until that returns false or fails, and lets other work in between.
 type Stepper func(step func(context.Context) (more bool, err error)) error
 
-// ReadCatalog answers a query in small steps. With a filter it reads only the candidates of
-// the fleet's index, as far as that can reach, and from there on every summary (R3241). It blocks.
+// ReadCatalog answers a query in small steps. With a filter, it reads only the summaries that
+// the fleet's index names as possible matches. Where the index ends and has no room to grow, it
+// goes on by reading every summary (R3241). It blocks.
 func (d *State) ReadCatalog(q CatalogQuery, inSteps Stepper) (Cataloged, error) {
 	catalog, table := d.catalog.Load(), q.Fleet.Summaries
 	if catalog == nil || !table.HasCataloged() {
@@ -57,7 +59,7 @@ func (d *State) ReadCatalog(q CatalogQuery, inSteps Stepper) (Cataloged, error) 
 	return r.found, err
 }
 
-// catalogReader is one query on its way from the newest summary to the oldest.
+// catalogReader is the state of one query, which goes from the newest summary to the oldest.
 type catalogReader struct {
 	CatalogQuery
 	state     *State
@@ -86,7 +88,8 @@ func (r *catalogReader) step(context.Context) (more bool, err error) {
 	return r.goFurtherBack()
 }
 
-// goFurtherBack chooses how to find the summaries before r.before.
+// goFurtherBack chooses how to find the summaries that were written before r.before: search the
+// index if it covers them, extend the index if it has room, or else scan the catalog.
 func (r *catalogReader) goFurtherBack() (more bool, err error) {
 	reach, hasRoom := r.index.Reach()
 	switch {
@@ -129,7 +132,8 @@ func (r *catalogReader) readCandidate() (more bool, err error) {
 	if r.isTooOld(c.At, c.Millis) {
 		return false, nil
 	}
-	// Since the entry was made, its summary may have been erased, recalled or written again.
+	// The index entry may be out of date: its summary may since have been erased, loaded into
+	// memory or written again.
 	it, err := r.state.stored(r.Fleet, c.Session)
 	if err != nil || it.Data == nil || summary.PlaceOf(it.At).Compare(r.Before) >= 0 {
 		return true, err

@@ -10,10 +10,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// This file turns the state into the items of a checkpoint, and back. Only Item may
-// overlap an insert; see history.ItemSource.
+// This file converts between the derived state and the items of a checkpoint. Only Item may run
+// while events are being added; see history.ItemSource.
 
-// describe passes the state that has no item. clocks has that of each fleet's ids.
+// describe reads or writes the state that is stored in the checkpoint's mark instead of an item
+// of its own: the known losses, and a few counters for each fleet. clocks holds the clock of
+// each fleet's set of OpenTelemetry ids.
 func (d *State) describe(c *fields.Codec, clocks map[*hub.Fleet]uint64) {
 	d.hub.Summaries.DescribeState(c)
 	fleets := d.hub.All()
@@ -30,14 +32,14 @@ func (d *State) describe(c *fields.Codec, clocks map[*hub.Fleet]uint64) {
 	}
 }
 
-// describeName passes a fleet's name, and returns the fleet of that name.
+// describeName reads or writes a fleet's name, and returns the fleet of that name.
 func (d *State) describeName(c *fields.Codec, f *hub.Fleet) *hub.Fleet {
 	var name string
 	if !c.Reading() {
 		name = f.Name
 	}
 	fields.Text(c, &name)
-	if c.Reading() && d.outdated[name] { // its fields are read into a fleet that nobody keeps
+	if c.Reading() && d.outdated[name] { // erased since the save, so read its fields into a throwaway fleet
 		return &hub.Fleet{Summaries: summary.NewSet().NewTable(name, nil)}
 	}
 	return d.hub.StoredFleet(name)

@@ -1,50 +1,50 @@
 // Package derived owns what a relay derives from its log and keeps in checkpoints: the
-// summaries, the totals of usage, and the ids from OpenTelemetry. The terms are explained in
-// docs/contributing/internals.md, which also has the path of a start.
+// summaries of sessions, the totals of usage, and the ids of events from OpenTelemetry.
 //
 // # The problem
 //
-// All of it is a fold of the log, but the log cannot always make it again. Retention trims
-// events that a waiting question or last month's totals still rest on, a deletion erases
-// events that stay counted, and reading the whole log would make a start slow. So the fold
-// is saved in a checkpoint, which may become the only copy of what it says.
+// All of this state is computed from the log, but the log cannot always rebuild it. Retention
+// removes events that a waiting question or last month's totals still rest on, a deletion erases
+// events that stay counted, and replaying the whole log would make a start slow. So the state
+// is saved in a checkpoint, which may become its only copy.
 //
-// A checkpoint is no snapshot. A save takes many parts, events go on between them, and a
-// relay may die after any part. Relays that share a file also share its checkpoint, and each
-// has read the log to another place. So the items are of different ages, and the mark only
-// says that none is older than it. Whatever a relay finds, each event must count once, or
-// the state must say that it is incomplete.
+// A checkpoint is not a snapshot. It consists of keyed items, such as one summary. A save writes
+// them in many parts, events go on between the parts, and a relay may die after any of them.
+// Relays that share a file also share its checkpoint, and each has read the log to a different
+// place. So the items are of different ages. One item, the mark, names a batch of the log, and
+// says only that no item is older than that. Whatever a relay finds, each event must count once,
+// or the state must say that it is incomplete.
 //
-// The totals make this hard, because they do not read events. A summary decides what an
-// event adds to them: only it can tell a resend, a run's total that repeats the run's parts,
-// or tokens that a twin has reported already.
+// The totals make this hard, because they do not read events. A summary decides what an event
+// adds to them: only it can recognize a resend, a run's total that repeats the run's partial
+// reports, or tokens that the paired OpenTelemetry session has reported already. A replay skips
+// the events that a summary has, so totals that lacked those events would never get them.
+// Totals may therefore be newer than a summary, but never older. Most of this package follows
+// from that.
 //
-//	log -> summary -> "this event adds 300 tokens" -> a day of totals
+// # How it works
 //
-// A summary says nothing about an event that it already has. So totals may be ahead of a
-// summary, but what they lack of it stays lost. Most of this package follows from that.
+//	log --> summary --> "this event adds 300 tokens" --> a day of totals
+//	           ^                                           ^       ^
+//	           v                                           |       v
+//	           checkpoint: the items, and the mark <-------+    bucket (in a cluster)
 //
-// # Invariants
+// With SQLite, the checkpoint's items can be read one by one. It then also serves as the catalog,
+// which keeps the summaries that do not fit into memory.
 //
-//   - DERIVED-1: an event counts once, however often the log is read. A start reads on from
-//     the mark, so it meets events that newer items have. A summary and a day of totals each
-//     know how far they reach, and skip those. The ids are cut back to the mark.
-//   - DERIVED-2: totals in memory are never older than a summary in memory. A save keeps
-//     that order (USAGE-1). Whoever loads a summary that may be ahead of this relay reads
-//     the stored totals after it. If a checkpoint's totals are missing or damaged, a start
-//     counts them again with scratch summaries, since the loaded ones would say nothing.
-//   - DERIVED-3: no loss is silent. Events of the log that will never be applied go through
-//     [State.Lose] before any later event is applied.
-//   - DERIVED-4: totals outlast their checkpoint. A start loads them even if it can use nothing
-//     else, and a new read-back of the same log keeps those in memory. With a bucket, they
-//     outlast the log too.
-//   - DERIVED-5: an event never begins a second summary beside a stored one. A summary that is
-//     not in memory is recalled before its session's next event, and with it its twin, which
-//     reports the same usage. If that fails, the new summary is marked as incomplete.
-//   - DERIVED-6: a relay that knows less does not overwrite one that knows more. A file
-//     refuses the save of a relay that is behind. A bucket refuses the write of a node that has
-//     not read its latest copy, and of two copies of a day, the one that has counted more wins.
-//     The exception is a relay that retention keeps overtaking; see below.
+// A recovery rebuilds the state in memory, at a start or after a reset. It begins with [State.Open]:
+//
+//	drop the fleets that are known to be erased
+//	load the totals, from the checkpoint and then from the bucket
+//	report as lost what retention has removed
+//	if there is a usable checkpoint:
+//		withdraw the summaries' losses, and load the ids and summaries
+//		if totals are missing or damaged, count them again from the log
+//	for each record after the mark, or of the whole log, and then for each new one:
+//		if its session's summary is only in the catalog, load it
+//		add the event to the summary and to the totals, unless they have it
+//
+// docs/contributing/internals.md follows a start and a save through the files.
 //
 // # A crash between two parts of a save
 //
@@ -69,7 +69,7 @@
 // them A's usage from 101 to 125. That is why every part has the changed days of its summaries'
 // fleets. In a cluster, a save counts only once its last part is stored, so only that part has them.
 //
-// Receipts, which keep a resend from counting after its summary is lost, also learn only from
+// Receipts, which keep a resend from counting after its summary is lost, also learn of events only from
 // summaries. They are too large to go into every part, so they come once, before the summaries.
 //
 // # Two relays on one file
@@ -79,7 +79,7 @@
 //
 //   - Q wants to save. Its items would replace newer ones, so the file refuses them with
 //     history.ErrBehind. Q tries again, and succeeds once it has caught up.
-//   - Q recalls a summary that P has saved as of 190. It will skip that session's events up to
+//   - Q loads a summary that P has saved as of 190. It will skip that session's events up to
 //     there, so Q first takes P's totals and receipts (catchUpTotals).
 //   - A session was deleted at 180, and P has erased its events before Q could read them. At the
 //     deletion's marker, Q sees that the stored mark is beyond it, and takes P's totals
@@ -94,7 +94,8 @@
 // # A cluster and its bucket
 //
 // Every node applies every event, so each has all of the state in memory, and there is no
-// catalog. One node at a time writes the checkpoint, as a chain of messages in the stream.
+// catalog. One node at a time writes the checkpoint, as a chain of messages in the stream:
+// one full save, followed by saves of what has changed.
 // Retention treats those like events: a long pause, or a burst after the writer's death, can
 // take the whole chain. Summaries are then made again from what is left, and say what they
 // may lack. Totals of 400 days cannot be made again from a stream of a few days.
@@ -106,8 +107,9 @@
 // and an example.
 //
 // The bucket may be seconds behind a saved summary. So the checkpoint still has each day's
-// outline, which keeps DERIVED-2, and is all that a node of version 1.1.0 reads. Without a
-// bucket, or with a full one, the checkpoint has the days' pages too.
+// outline, a short form with the same sum. That keeps DERIVED-2, and is all that a node of
+// release 1.1.0 reads. Without a bucket, or with a full one, the checkpoint also has the days'
+// pages, with all names and hours.
 //
 // # Saving ahead of trimming
 //
@@ -127,14 +129,9 @@
 // # Erasing a fleet
 //
 // An erasure is a marker in the log, like the deletion of a session. But the marker expires,
-// and totals do not: a node that was away would bring them back, and its copy would be the
-// heavier one. So each name's latest history.Erasure is kept for good wherever totals are kept,
+// and totals do not: a node that was away would bring them back, and its copy would win for
+// having counted more. So each name's latest history.Erasure is kept for good wherever totals are kept,
 // and every stored item can be told to be from before or after it.
-//
-//   - DERIVED-7: memory has nothing from before an erasure that the relay knows. On learning of
-//     one, it drops the whole fleet. From then on it skips the records and items that precede it.
-//   - DERIVED-8: a relay learns of an erasure only at its marker or in Open. Both come before
-//     the next fleet of that name, so dropping everything takes nothing from that one.
 //
 // Each store tells old items from new ones in its own way:
 //
@@ -150,36 +147,37 @@
 // marker, so a start reads all of the next fleet's events from the log.
 //
 // A running node may find an erasure in the bucket first. It then merges nothing until it has
-// read the marker. If its log turns out to have none, it reads back, and Open takes the erasure.
+// read the marker. If its log turns out to have none, it begins a recovery, and Open takes the erasure.
 //
 // Version 1.2.0 must not serve what is erased. The marker's group has a new version, at which
 // it stops. It cannot start beyond the marker either: it refuses the file's version, and cannot
 // read a chain's mark, so it begins with the oldest batch.
 //
-// # Files
+// # Invariants
 //
-// The hub holds the state and adds each event to it; packages summary and usage know what an
-// event means, and package history when to save. A [State] decides everything else:
-//
-//   - open.go: the one start, with or without a checkpoint. latest.go chooses the summaries
-//     that it loads from the catalog.
-//   - state.go: what precedes and follows the records that the store's sink applies.
-//   - loss.go: the one way in which missing events are told, and whom each cause reaches.
-//   - checkpoint.go: the items to save, and loading them.
-//   - totals.go: when totals are loaded, taken from another relay, or counted again (recount.go).
-//   - bucket.go: when a cluster's node reads and writes the totals that outlast its stream.
-//   - erasure.go: dropping erased fleets. bucketview.go: keeping them out of the bucket.
-//   - catalog.go, catalogquery.go: summaries for which memory has no room.
-//   - upkeep.go, shrink.go: erasing summaries for their age, or for the catalog's size.
-//
-// It knows no loop, socket or reader, and appends nothing to the live window.
-//
-// # Thread rule
-//
-// The journal calls a State through the store's sink, one call at a time. Only Upkeep and
-// the two methods for the bucket may overlap those, and never Open. The store calls LoadSummary and LoadOwner under the
-// lock with which it applies records. Any goroutine may call TableOf, ReadCatalog,
-// HasSummaryUpTo and ExpireTotals. They may read the catalog or take long, so no loop calls them.
+//   - DERIVED-1: an event counts once, however often the log is read. A recovery replays from
+//     the mark, so it meets events that newer items have. A summary and a day of totals each
+//     know their latest event, and skip up to there. The ids are rolled back to the mark.
+//   - DERIVED-2: totals in memory are never older than a summary in memory. A save keeps
+//     that order (USAGE-1). Code that loads a summary which may be ahead of this relay reads
+//     the stored totals after it. If a checkpoint's totals are missing or damaged, a recovery
+//     counts them again with temporary summaries, since the loaded ones would skip the events.
+//   - DERIVED-3: no loss is silent. Events of the log that will never be applied go through
+//     [State.Lose] before any later event is applied.
+//   - DERIVED-4: totals outlast their checkpoint. A recovery loads them even if it can use nothing
+//     else, and a second recovery from the same log keeps those in memory. With a bucket, they
+//     outlast the log too.
+//   - DERIVED-5: an event never begins a second summary beside a stored one. A summary that is
+//     not in memory is loaded before its session's next event, and so are the paired sessions,
+//     which report the same usage. If that fails, the new summary is marked as incomplete.
+//   - DERIVED-6: a relay that knows less does not overwrite one that knows more. A file
+//     refuses the save of a relay that is behind. A bucket refuses the write of a node that has
+//     not read its latest copy, and of two copies of a day, the one that has counted more wins.
+//     The exception is a relay that retention keeps overtaking; see "Two relays on one file".
+//   - DERIVED-7: memory has nothing from before an erasure that the relay knows. On learning of
+//     one, it drops the whole fleet. From then on it skips the records and items that precede it.
+//   - DERIVED-8: a relay learns of an erasure only at its marker or in Open. Both come before
+//     the next fleet of that name, so dropping everything takes nothing from that one.
 //
 // # Rejected designs
 //
@@ -194,13 +192,39 @@
 //   - Telling buffers, summaries and totals of a loss separately: each counts in another
 //     unit, and every caller had to know which of them its cause reaches.
 //   - Erasing a fleet by a reset: that would end the streams of all other fleets.
-//   - Telling an erased fleet's totals by their timed places: a node that has missed the marker adds
-//     new events to the old day, which then looks new.
+//   - Recognizing an erased fleet's totals by their latest event: a node that has missed the marker
+//     adds new events to the old day, which then looks new.
 //   - A whole save for each erasure: a thousand of them would push others' events out of the stream.
 //   - New fields in the existing items: version 1.1.0 takes them for damage, so it could run
 //     neither beside this version nor after it.
 //
+// # Files
+//
+// The hub holds the state and adds each event to it; packages summary and usage know what an
+// event means, and package history when to save. A [State] decides everything else:
+//
+//   - open.go: the one start, with or without a checkpoint. latest.go chooses the summaries
+//     that it loads from the catalog.
+//   - state.go: what precedes and follows the records that the store's sink applies.
+//   - loss.go: the one way in which missing events are reported, and what each cause affects.
+//   - checkpoint.go: the items to save, and loading them.
+//   - totals.go: when totals are loaded, taken from another relay, or counted again (recount.go).
+//   - bucket.go: when a cluster's node reads and writes the totals that outlast its stream.
+//   - erasure.go: dropping erased fleets. bucketview.go: keeping them out of the bucket.
+//   - catalog.go, catalogquery.go: summaries for which memory has no room.
+//   - upkeep.go, shrink.go: erasing summaries for their age, or for the catalog's size.
+//
+// It knows no loop, socket or reader, and appends nothing to the live window.
+//
+// # Thread rule
+//
+// The journal calls a State through the store's sink, one call at a time. Only Upkeep and
+// the two methods for the bucket may run alongside those calls, but never alongside Open. The
+// store calls LoadSummary and LoadOwner under the lock with
+// which it applies records. Any goroutine may call TableOf, ReadCatalog, HasSummaryUpTo and
+// ExpireTotals. They may read the catalog or take long, so no event loop calls them.
+//
 // The contracts are docs/protocols/checkpoints.md, usage.md and erasing.md. The model in
-// model_test.go compares relays on one file with a plain fold of the log,
-// after each step of a random mix of events, cut saves, kills, trims and erasures.
+// model_test.go compares relays on one file with a plain replay of the log,
+// after each step of a random mix of events, interrupted saves, kills, trims and erasures.
 package derived

@@ -10,8 +10,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// ApplyErasures drops the fleets of whose erasure the journal has learned since the last call
-// (DERIVED-7). For disconnect, see [hub.Hub.EraseFleet].
+// ApplyErasures drops from memory each fleet whose erasure the journal has learned of since the
+// last call (DERIVED-7). For disconnect, see [hub.Hub.EraseFleet].
 func (d *State) ApplyErasures(disconnect func(*hub.Fleet)) {
 	d.erasedMu.Lock()
 	defer d.erasedMu.Unlock()
@@ -25,7 +25,7 @@ func (d *State) ApplyErasures(disconnect func(*hub.Fleet)) {
 		delete(d.adopted, name)
 	}
 	for name := range d.erased {
-		if _, isKept := known[name]; !isKept { // the file was copied back, and has the fleet again
+		if _, isKept := known[name]; !isKept { // the file was restored from a backup that has the fleet
 			d.hub.Auth.NoteErasure(name, time.Time{})
 		}
 	}
@@ -40,9 +40,12 @@ func (d *State) concernsErased(l Loss) bool {
 	return l.Cause != NotRefilled && d.erased[l.Fleet].Covers(l.Through)
 }
 
-// openErasures applies the erasures that a start knows, and takes what they have ended out of
-// its items. It returns the fleets for which that may have cost later events too, because the
-// checkpoint's writer had passed the erasure without knowing it.
+// openErasures applies the erasures of fleets that are known at the start of a recovery, and
+// removes the erased fleets' items from start.Items.
+//
+// It returns the fleets that are incomplete as a result. That happens if the checkpoint was
+// saved after an erasure by a relay that did not know of it: the removed summaries may then
+// include events of the new fleet of that name.
 func (d *State) openErasures(start *history.Start) (incomplete map[string]bool) {
 	d.journal.AddErasures(d.view.erasures)
 	d.ApplyErasures(func(*hub.Fleet) {}) // the reset has ended all peers
@@ -50,7 +53,7 @@ func (d *State) openErasures(start *history.Start) (incomplete map[string]bool) 
 		return nil
 	}
 	unknown := d.erased.After(history.ErasuresIn(start.Items...))
-	if start.Mark != nil { // a salvage has the state of the mark that was tried last
+	if start.Mark != nil { // without a mark, salvaged state is that of the mark that was tried last
 		d.outdated = map[string]bool{}
 		for name, e := range d.erased {
 			if _, isUnknown := unknown[name]; isUnknown || e.Covers(start.Mark.Placed) {
@@ -72,7 +75,8 @@ func (d *State) openErasures(start *history.Start) (incomplete map[string]bool) 
 // HasSummaryUpTo reports whether a fleet has a summary that was last written up to a time in
 // Unix milliseconds. Any goroutine may call it. It blocks.
 func (d *State) HasSummaryUpTo(f *hub.Fleet, millis int64) (found bool, err error) {
-	// A summary moves from memory through the spilled items to the catalog. In that order, none is missed.
+	// A summary moves from memory to the items that wait to be saved, and then to the catalog.
+	// Searching in the same order cannot miss one that moves meanwhile.
 	f.Summaries.Each(&aep.Filter{}, false, func(w summary.LastWrite) { found = found || w.Millis <= millis })
 	isOld := func(it history.Item) bool { return it.Millis <= millis }
 	if found || slices.ContainsFunc(f.Summaries.Spilled(), isOld) {

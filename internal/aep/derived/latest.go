@@ -33,15 +33,17 @@ func (d *State) latestCataloged(catalog history.Catalog) (all []history.Item, _ 
 	return all, nil
 }
 
-// latestOfClass returns the newest summaries of a class, and beyond those the ones to which
-// their people's shares may give a row (R1863).
+// latestOfClass returns the summaries of one class (ended, waiting or other) to load at a
+// start. It takes the newest ones, up to the limits on rows and memory. Those limits are shared
+// fairly among a fleet's people, so it also takes older summaries of people who have not used
+// up their share (R1863).
 func (d *State) latestOfClass(catalog history.Catalog, f *hub.Fleet, class uint8) (taken []history.Item, _ error) {
 	rows, room := int64(summary.RowsOfClass(class)), d.hub.Summaries.Limit()
 	newest := max(int(rows), (1+RememberedSessions)*f.Buffers.SessionLimit())
 	counts := summary.Holdings{}
 	sizes := summary.Holdings{}
 	now := time.Now().UnixMilli()
-	counted := 0 // of taken; a small catalog needs no counts
+	counted := 0 // how many of taken are in counts and sizes; a small catalog needs none
 	var bytes, mostRows, mostBytes int64
 	for before := afterAll; ; {
 		items, err := catalog.Summaries(f.Name, class, before, catalogPage)

@@ -14,15 +14,16 @@ type Cause uint8
 
 // The causes of a loss.
 const (
-	// TrimmedBeforeStart is what retention had removed when the read-back began.
+	// TrimmedBeforeStart is what retention had already removed when the recovery began.
 	TrimmedBeforeStart Cause = iota + 1
-	// TrimmedUnread is a hole in the log: retention has overtaken this relay.
+	// TrimmedUnread is a hole in the log: retention removed batches before this relay read them.
 	TrimmedUnread
 	// DamagedBatch is a batch or an event that is stored but cannot be read.
 	DamagedBatch
 	// ErasedUnread is a session whose events a deletion has erased before they were counted.
 	ErasedUnread
-	// NotRefilled is what a start from a checkpoint could not give back to the buffers.
+	// NotRefilled is events that a start from a checkpoint could not put back into the sessions'
+	// replay buffers.
 	NotRefilled
 )
 
@@ -32,8 +33,9 @@ type Loss struct {
 	// Fleet is whose events they were, or "" if they may be anybody's. TrimmedUnread and
 	// ErasedUnread always name one.
 	Fleet string
-	// Through is where the loss ends. No lost event was stored after its Time, unless that is
-	// 0 for unknown. Of a trim's, only Batch and Time count. NotRefilled needs none.
+	// Through is where the loss ends. No lost event was stored after Through.Time, which is 0 if
+	// unknown. For a loss by retention, only Batch and Time are used. NotRefilled leaves it
+	// zero.
 	Through history.Cursor
 }
 
@@ -42,7 +44,8 @@ func Trimmed(cause Cause, fleet string, drop history.Drop) Loss {
 	return Loss{Cause: cause, Fleet: fleet, Through: history.Cursor{Batch: drop.Batch, Time: drop.Millis}}
 }
 
-// Lose tells of a loss all that it makes incomplete, each in its own unit (DERIVED-3):
+// Lose reports missing events to each kind of state that they make incomplete (DERIVED-3). Each
+// kind records the loss in its own unit:
 //
 //   - The totals count in time: they are complete only since the loss (R2306). They ignore
 //     the loss of batches that they have counted.
@@ -51,7 +54,7 @@ func Trimmed(cause Cause, fleet string, drop history.Drop) Loss {
 //   - The buffers count in positions of the live window. The loss lies before the next
 //     one, and a replay across it reports a gap (R817).
 //
-// The cause decides which of them it reaches:
+// The cause decides which of them are told:
 //
 //	Cause               Totals  Summaries                    Buffers
 //	TrimmedBeforeStart  yes     those to come; none exists   yes
@@ -71,10 +74,10 @@ func (d *State) Lose(l Loss) {
 	case TrimmedUnread:
 		d.tellTotals(l)
 		if l.Through.Batch <= d.dropped[l.Fleet] {
-			return // a read-back meets the holes that its start has told of
+			return // a replay comes across the holes that Open has already reported
 		}
 		d.dropped[l.Fleet] = l.Through.Batch
-		f := d.Fleet(l.Fleet) // this may be all that the log has of it
+		f := d.Fleet(l.Fleet) // creates the fleet if the log has no other trace of it
 		d.tellSummaries(f.Name, summary.Place{Batch: l.Through.Batch, Index: math.MaxUint32}, l.Through.Time)
 		d.tellBuffers(f.Name)
 	case DamagedBatch:
@@ -120,11 +123,11 @@ func (d *State) tellBuffers(fleet string) {
 	}
 }
 
-// loseTrimmed tells of all that retention had removed when the read-back began.
+// loseTrimmed reports as lost all that retention had removed when the recovery began.
 func (d *State) loseTrimmed() {
 	if lost := d.log.Drops.Common(d.log.First); lost > 0 {
-		// The log does not say when these were stored. The present stands in for that until
-		// the first record tells better; see BeforeBatch.
+		// The log does not say when the removed batches were stored. Use the current time until
+		// the first record gives a tighter bound; see BeforeBatch.
 		d.lacksStart = true
 		d.Lose(Loss{Cause: TrimmedBeforeStart, Through: history.Cursor{Batch: lost, Time: time.Now().UnixMilli()}})
 	}
@@ -137,8 +140,9 @@ func (d *State) loseTrimmed() {
 	}
 }
 
-// forgetSummaryLosses takes back what loseTrimmed has told the summaries. A checkpoint has
-// the trimmed events, and says itself what its summaries lack.
+// forgetSummaryLosses undoes the losses that loseTrimmed has reported to the summaries. It is
+// called when there is a checkpoint, whose summaries include the removed events and which has
+// its own record of what they lack.
 func (d *State) forgetSummaryLosses() {
 	d.hub.Summaries.ForgetLosses()
 	d.lacksStart = false

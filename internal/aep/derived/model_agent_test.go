@@ -12,7 +12,7 @@ import (
 
 const (
 	// These keep a session within the limits of a summary, which has 16 runs (R1106) and
-	// 16 totals of a twin (R2302).
+	// 16 totals of an OpenTelemetry session (R2302).
 	maxAgentEvents = 24
 	maxOTelEvents  = 16
 

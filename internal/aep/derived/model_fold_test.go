@@ -186,7 +186,7 @@ func dayOf(r logRecord, zone *time.Location) string {
 func foldTotals(log []logRecord, zone *time.Location) jobTotals {
 	totals, held := jobTotals{}, sessionEvents{}
 	reported := map[*modelAgent][]*modelEvent{}
-	unpaired := jobTotals{} // what the twin has counted under its own name
+	unpaired := jobTotals{} // what the OpenTelemetry session has counted under its own name
 	for _, r := range log {
 		e := r.event
 		if e == nil {

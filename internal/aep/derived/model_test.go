@@ -324,7 +324,7 @@ func (m *stateModel) evict(r *modelRelay) {
 
 // claim brings a summary back into memory, and keeps it there longer than others.
 func (m *stateModel) claim(r *modelRelay) {
-	if r.Journal.Stats().Restoring { // it lags within a read-back, and admits nobody
+	if r.Journal.Stats().Restoring { // it lags within a recovery, and admits nobody
 		return
 	}
 	if len(r.claims) == 2 {
@@ -415,7 +415,7 @@ func (m *stateModel) fillUp() {
 	}
 }
 
-// flood makes a fleet of jobs exceed its share of a full log.
+// exceedShare makes a fleet of jobs exceed its share of a full log.
 func (m *stateModel) exceedShare(losses bool) {
 	if !losses {
 		for _, r := range m.relays {

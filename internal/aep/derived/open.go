@@ -12,17 +12,19 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// Open begins a read-back, as history.Deriver describes. The hub has just dropped its
-// sessions, so only the totals are left of an earlier one.
+// Open begins a recovery, which rebuilds the state in memory from the checkpoint and the log;
+// see history.Deriver. The hub has just dropped its sessions, so only the totals of usage are
+// left from before.
 //
-// It first sets everything up for a read of the whole log, with the losses that the log's
-// trims mean for that. A checkpoint then takes back those losses that it makes up for.
+// Open first prepares for a replay of the whole log, in which all that retention has removed
+// counts as lost. If there is a checkpoint, it then loads that, and withdraws the losses that
+// the checkpoint makes up for.
 func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage, error) {
 	d.bucketMu.Lock()
 	defer d.bucketMu.Unlock()
 	bucket := d.readWholeBucket(ctx, start.Bucket)
 	incomplete := d.openErasures(&start)
-	lacksTotals := d.openTotals(ctx, start, bucket) // it compares the log with the earlier one
+	lacksTotals := d.openTotals(ctx, start, bucket) // before begin, since it compares the new log with d.log
 	d.begin(start)
 	if start.Salvage != nil {
 		d.loadSalvage(start.Salvage)
@@ -49,7 +51,7 @@ func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage
 	return d.loadCataloged(ctx, start)
 }
 
-// begin forgets the earlier read-back.
+// begin resets the state that belongs to the previous recovery.
 func (d *State) begin(start history.Start) {
 	d.reading = reading{
 		log:        start.Log,
@@ -88,8 +90,9 @@ func (d *State) loadCataloged(ctx context.Context, start history.Start) (*histor
 	}
 	d.loadTotals(items, start.Log.Last)
 	if err := d.loadSummaries(summaries); err != nil {
-		// The log goes on from the mark, so the intact summaries are still true, and may be
-		// all that is left of trimmed events. The read of the whole log counts nothing twice.
+		// The log continues from the checkpoint's mark, so the intact summaries are still valid,
+		// and may be all that is left of events that retention has removed. Keep them for the
+		// replay of the whole log, in which they skip the events that they have.
 		return &history.Salvage{State: start.Mark.State, Items: summaries}, asDamage(err)
 	}
 	return nil, nil

@@ -7,8 +7,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// recount adds stored events to the totals of usage, and to nothing else. It has summaries
-// of its own. One goroutine at a time.
+// recount replays stored events into the totals of usage, and changes nothing else. It uses
+// temporary summaries, because the loaded ones would skip the events that they already have.
+// One goroutine at a time.
 type recount struct {
 	state  *State
 	set    *summary.Set

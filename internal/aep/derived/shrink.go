@@ -10,23 +10,24 @@ import (
 )
 
 const (
-	// The catalog's summaries get 1/catalogShare of the history's size beside it, and
-	// minCatalogBytes in any case. Their size is measured after an eighth of that was
-	// saved, and every measureInterval.
+	// The catalog's summaries may take 1/catalogShare of the history's size limit, on top of
+	// that limit, and at least minCatalogBytes. Their size is measured every measureInterval,
+	// and whenever an eighth of their limit has been saved.
 	catalogShare    = 4
 	minCatalogBytes = 256 << 20
 	measureInterval = time.Hour
 )
 
-// shrinking brings the catalog back to its limit (R1611, R1862). The catalog does not know
-// whose a summary is, so a first walk counts what everybody has, and a second one erases.
+// shrinking is the state of erasing summaries to bring the catalog back within its size limit
+// (R1611, R1862). The largest fleets and people lose summaries first. The catalog has no index
+// by person, so a first pass adds up each person's bytes, and a second pass erases.
 type shrinking struct {
 	limit, excess int64
 	fleets        []*fleetReduction // those with work left
 	counted       bool
 }
 
-// fleetReduction is a fleet's part of a shrinking.
+// fleetReduction is one fleet's part of a shrinking.
 type fleetReduction struct {
 	fleet  *hub.Fleet
 	walk   catalogWalk
@@ -34,13 +35,14 @@ type fleetReduction struct {
 	people summary.Holdings
 
 	// Once all fleets are counted.
-	toErase int64 // bytes that it must still lose
-	level   int64 // to which its people are cut down
-	common  int64 // the part of owed that anybody's summaries may pay
+	toErase int64 // bytes that the fleet must still lose
+	level   int64 // people who have more bytes than this are reduced to it
+	common  int64 // the part of toErase that may come from anybody's summaries
 }
 
-// shrinkCatalog does a round of shrinking, and reports whether it has erased a summary. If
-// none is under way, it begins one if it may and if the catalog is over its limit.
+// shrinkCatalog does a bounded amount of work to bring the catalog within its size limit, and
+// reports whether it erased a summary. If no shrinking is in progress, it starts one only if
+// mayBegin is set, a measurement is due, and the catalog is over its limit.
 func (d *State) shrinkCatalog(catalog history.Catalog, now time.Time, mayBegin bool) (erased bool, err error) {
 	u, limit := &d.upkeep, max(d.log.MaxBytes/catalogShare, minCatalogBytes)
 	if u.shrinking == nil && mayBegin && (now.After(u.measureAt) || u.savedBytes > limit/8) {
@@ -84,7 +86,8 @@ func (d *State) measure(catalog history.Catalog, limit int64) (*shrinking, error
 	return s, nil
 }
 
-// count does a round of the first walk. After the last, it decides who loses how much.
+// count does a bounded part of the first pass, which adds up each person's bytes. When that
+// pass is complete, it decides how many bytes each fleet must lose.
 func (s *shrinking) count(catalog history.Catalog) error {
 	for _, c := range s.fleets {
 		if err := c.walk.round(catalog, c.count); err != nil {
@@ -115,8 +118,9 @@ func (s *shrinking) count(catalog history.Catalog) error {
 	return nil
 }
 
-// deductGone allows for summaries that have gone during the first walk, such as those of an
-// erased fleet. They would count as spared, so the other fleets would pay for them (R3542).
+// deductGone subtracts the summaries that have disappeared during the first pass, such as those
+// of an erased fleet. Otherwise they would count as bytes that cannot be erased, and other
+// fleets would lose summaries in their place (R3542).
 func (s *shrinking) deductGone(catalog history.Catalog) error {
 	sizes, err := catalog.SummaryBytes()
 	if err != nil {
@@ -143,7 +147,7 @@ func (d *State) warnOfReductions(s *shrinking) {
 	}
 }
 
-// erase does a round of the second walk.
+// erase does a bounded part of the second pass, and reports whether it erased a summary.
 func (s *shrinking) erase(catalog history.Catalog) (erased bool, err error) {
 	for _, c := range s.fleets {
 		toErase := c.toErase
@@ -166,7 +170,8 @@ func (c *fleetReduction) count(it history.Item) bool {
 	return true
 }
 
-// owe prepares the second walk, in which the fleet loses some bytes.
+// planErasure prepares the second pass, in which the fleet loses the given number of bytes.
+// They come first from the people who have most, and the remainder from anybody.
 func (c *fleetReduction) planErasure(bytes int64) {
 	c.walk = catalogWalk{fleet: c.fleet.Name}
 	c.toErase, c.common = bytes, bytes
@@ -176,7 +181,8 @@ func (c *fleetReduction) planErasure(bytes int64) {
 	}
 }
 
-// erase reports whether the fleet still owes something.
+// erase erases a summary if the plan calls for it and it is not in use. It reports whether the
+// fleet must lose more.
 func (c *fleetReduction) erase(it history.Item) bool {
 	person, size := c.people.PersonIn(it), int64(len(it.Data))
 	hasMost := c.people[person].Above(c.level) > 0

@@ -29,31 +29,34 @@ type State struct {
 	bucketMu chanlock.Mutex
 	view     bucketView // guarded by bucketMu
 
-	// erasedMu keeps an erasure from overlapping a merge. It is taken after bucketMu.
+	// erasedMu keeps a fleet from being erased while the bucket's totals are being merged. It is
+	// taken after bucketMu.
 	erasedMu chanlock.Mutex
 	erased   history.Erasures // those applied to the hub; only the sink sets it, and reads it without the lock
 
 	// Owned by the journal's sink.
 	reading
 	batches  int             // how many were applied
-	outdated map[string]bool // the fleets that were erased after the loaded mark had described them
+	outdated map[string]bool // fleets that were erased after the loaded checkpoint recorded their state
 
 	// Owned by the journal's saver, which waits while Open runs.
 	upkeep upkeep
 }
 
-// reading is what lasts from one Open to the next.
+// reading is the state of reading the log. Each Open resets it.
 type reading struct {
 	log        history.State  // as of Open
 	place      history.Cursor // after the last event that was applied
-	recovering bool           // until Restored
-	hasRecord  bool           // a stored one has been applied
-	// lacksStart says that the summaries begin with a trimmed log, and wait for the first
-	// record to tell them when that log begins.
+	recovering bool           // from Open until Restored
+	hasRecord  bool           // a stored record has been applied
+	// lacksStart says that the summaries are being rebuilt from a log whose beginning retention
+	// has removed, and that the time of that loss is not known yet. The first record will supply
+	// it.
 	lacksStart bool
 	lastLoss   stream.Pos        // where events of all fleets were last missing, or 0
 	dropped    map[string]uint64 // each fleet's latest lost batch that its summaries know of
-	// adopted has, for each fleet, the last mark of another relay whose totals were taken.
+	// adopted has, for each fleet, the batch up to which another relay had saved when this relay
+	// last took over its totals.
 	adopted map[string]uint64
 }
 
@@ -67,13 +70,15 @@ func (d *State) UseJournal(j *history.Journal) { d.journal = j }
 func (d *State) Fleet(name string) *hub.Fleet {
 	f := d.hub.StoredFleet(name)
 	f.Buffers.NoteLoss(d.lastLoss) // the fleet may be newer than the loss
-	// A file may have been copied back, so a reader may know events that the log never had (R855).
+	// The history file may have been restored from a backup, so a reader may have seen events
+	// that this log does not have (R855).
 	f.Buffers.ExpectRewinds()
 	return f
 }
 
-// BeforeBatch precedes a batch whose first record ends at a place. The log's first batch
-// tells the summaries by when the trimmed ones were stored.
+// BeforeBatch must be called before each batch is applied. first is the place after the batch's
+// first record. If retention has removed the beginning of the log, the time of the first
+// remaining batch tells the summaries how recent the lost events can be.
 func (d *State) BeforeBatch(first history.Cursor) {
 	d.batches++
 	if d.batches%indexSampling == 0 {
@@ -85,8 +90,8 @@ func (d *State) BeforeBatch(first history.Cursor) {
 	}
 }
 
-// BeforeRecord precedes each record. The first stored one begins the totals of a log that
-// was empty.
+// BeforeRecord must be called before each record is applied. If the log was empty at the start,
+// the first stored record sets the time since which the totals are complete.
 func (d *State) BeforeRecord(r *history.Record) {
 	if !d.hasRecord && r.Kind != history.KindTransient {
 		d.hasRecord = true
@@ -97,7 +102,7 @@ func (d *State) BeforeRecord(r *history.Record) {
 // Advance says that the hub has all events up to a place.
 func (d *State) Advance(place history.Cursor) { d.place = place }
 
-// Restored ends a read-back.
+// Restored ends a recovery.
 func (d *State) Restored() {
 	d.endRecounts()
 	d.lacksStart = false

@@ -18,8 +18,9 @@ import (
 
 // SettleUsage implements history.ItemSource.
 func (d *State) SettleUsage() {
-	// The journal counts a batch as applied a moment after the hub has it. A save in between
-	// lets retention take the batch, which the totals would then report as lost.
+	// The journal counts a batch as applied a moment after the hub has it, so use whichever is
+	// further. Otherwise a save in between would let retention remove a batch that the saved
+	// totals do not claim, and they would later report it as lost.
 	d.hub.Usage.Advance(max(d.journal.Stats().Applied, d.place.Batch))
 }
 
@@ -29,11 +30,13 @@ func (d *State) UsageItems(whole bool) []history.Item { return d.hub.Usage.Items
 // FleetUsageItems implements history.ItemSource.
 func (d *State) FleetUsageItems(fleet string) []history.Item { return d.hub.Usage.FleetItems(fleet) }
 
-// openTotals loads the totals, whether or not the rest of the checkpoint is of use. It
-// reports whether the checkpoint lacks some that the log may have.
+// openTotals loads the totals of usage from the checkpoint and the bucket, even if the rest of
+// the checkpoint is unusable. It reports whether they lack usage that the log may still have,
+// and so must be counted again.
 //
-// Totals in memory stay if the log is still the same, because it may no longer have their
-// events. So this precedes any other change to the state.
+// Totals that are already in memory are kept if the log is the same as before, because
+// retention may have removed their events. To tell that, openTotals needs d.log and d.place
+// from the previous recovery, so call it before they are reset.
 func (d *State) openTotals(ctx context.Context, start history.Start, bucket history.Bucket) (lacking bool) {
 	totals, read := d.hub.Usage, d.place.Batch
 	totals.UseBucket(start.Bucket != nil)
@@ -66,21 +69,24 @@ func (d *State) addFleetsOf(items []history.Item) {
 	}
 }
 
-// BeforeDeletion precedes a deletion's marker. A deletion leaves the totals alone, but it
-// erases the session's events from the log, perhaps before this relay has counted them.
+// BeforeDeletion must be called before the record that deletes a session is applied. A deletion
+// does not change the totals, but it erases the session's events from the log, perhaps before
+// this relay has counted them. The relay then takes the totals that another relay has saved, or
+// reports a loss.
 func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
 	err := d.adoptErased(f, marker.After.Batch)
 	neverRead := d.recovering && !f.Knows(marker.Session) && !f.Summaries.HasCataloged()
 	if err != nil || neverRead {
 		d.Lose(Loss{Cause: ErasedUnread, Fleet: f.Name, Through: marker.After})
 	}
-	for _, otel := range summary.OTelSessionsOf(marker.Session) { // a deletion may change it
+	for _, otel := range summary.OTelSessionsOf(marker.Session) { // the deletion may change their summaries
 		d.LoadSummary(f, otel)
 	}
 }
 
-// adoptErased takes the totals of another relay that has saved beyond a deletion. That one
-// may have erased the session's events before this one has read them.
+// adoptErased takes over a fleet's stored totals if another relay has saved a checkpoint at or
+// beyond a deletion's batch. That relay may have erased the deleted session's events from the
+// log before this one read them, so only its totals have their usage.
 func (d *State) adoptErased(f *hub.Fleet, deletion uint64) error {
 	catalog := d.catalog.Load()
 	if catalog == nil || deletion <= d.adopted[f.Name] {
@@ -99,15 +105,15 @@ func (d *State) adoptErased(f *hub.Fleet, deletion uint64) error {
 
 // startOfLog returns when the oldest record was stored, or 0.
 func (d *State) startOfLog() (millis int64) {
-	_ = d.journal.Scan(func(r *history.Record) bool { // without it, the totals only promise less
+	_ = d.journal.Scan(func(r *history.Record) bool { // on an error, the totals count as complete from later
 		millis = r.After.Time
 		return false
 	})
 	return millis
 }
 
-// recount fills the totals from the whole log, where the checkpoint's summaries would
-// hide its events.
+// recount replays the whole log into the totals. The normal replay cannot repair them, because
+// the checkpoint's summaries skip the events that they already have.
 func (d *State) recount() error {
 	d.hub.Log.Info("counting the totals of usage from the history")
 	r := d.newRecount()
@@ -125,15 +131,16 @@ func (d *State) recount() error {
 	})
 }
 
-// LoadPaired is LoadSummary for an event. The session brings its twin, so that what both
-// report counts once.
+// LoadPaired loads the summary of an event's session on demand, like LoadSummary, and also
+// those of the sessions that are paired with it. An adapter's session and its OpenTelemetry
+// session report the same usage, and both must be in memory to count it once.
 //
 // The two halves of a pair leave memory separately. Suppose that job.otel has reported
 // 1,000 tokens and is now only in the catalog, and the adapter's job then reports the same
-// 1,000. Without the twin to compare with, the totals would say 2,000.
+// 1,000. Without job.otel to compare with, the totals would say 2,000.
 func (d *State) LoadPaired(f *hub.Fleet, ev *aep.Event) {
-	// Most sessions have no twin. Without this check, each of their events with usage would
-	// cost a query of the catalog.
+	// Most sessions have no paired session. Without this check, each of their events with usage
+	// would cost a query of the catalog.
 	if !f.Summaries.MayLackPair(ev) {
 		return
 	}
@@ -153,14 +160,17 @@ func (d *State) LoadPaired(f *hub.Fleet, ev *aep.Event) {
 	f.Summaries.LoadPair(ev.Session(), load, isStored)
 }
 
-// catchUpTotals precedes the loading of a summary. If another relay has saved that with
-// events that this one has yet to read, the totals need them from there too (USAGE-1).
+// catchUpTotals must be called before a stored summary is loaded. Another relay may have saved
+// the summary with events that this relay has not read yet. The summary will skip those events,
+// so their usage must come from the other relay's saved totals (USAGE-1).
 func (d *State) catchUpTotals(f *hub.Fleet, it history.Item) error {
 	catalog, applied := d.catalog.Load(), d.place
 	if catalog == nil || summary.PlaceOf(it.At).Compare(summary.PlaceOf(applied)) <= 0 {
 		return nil
 	}
-	if d.mayHaveOTelSession(f, it.Name) { // its first event may have moved the twin's totals, on any day
+	// The session's first event may have moved its OpenTelemetry session's usage to other names,
+	// on any earlier day.
+	if d.mayHaveOTelSession(f, it.Name) {
 		return d.adoptTotals(*catalog, f, 0)
 	}
 	return d.adoptTotals(*catalog, f, applied.Time)
@@ -176,7 +186,8 @@ func (d *State) mayHaveOTelSession(f *hub.Fleet, session string) bool {
 	})
 }
 
-// adoptTotals takes a fleet's saved receipts, and its days since a time in Unix milliseconds.
+// adoptTotals merges a fleet's saved totals from the catalog into memory: all receipts, and the
+// days since a time in Unix milliseconds.
 func (d *State) adoptTotals(catalog history.Catalog, f *hub.Fleet, since int64) error {
 	first, before := usage.NamesSince(since)
 	items, err := catalog.Usage(f.Name, first, before)
@@ -190,7 +201,7 @@ func (d *State) adoptTotals(catalog history.Catalog, f *hub.Fleet, since int64) 
 // beginTotals says when the log begins, in case it was empty at the start.
 func (d *State) beginTotals(millis int64) { d.hub.Usage.Begin(func() int64 { return millis }) }
 
-// endRecounts says that a read-back has made up for damaged totals as far as it can.
+// endRecounts records that the recovery has repaired damaged totals as far as the log allows.
 func (d *State) endRecounts() { d.hub.Usage.Recounted() }
 
 func (d *State) receiptKeys(whole bool) []history.ItemKey { return d.hub.Usage.ReceiptKeys(whole) }
@@ -201,11 +212,11 @@ func (d *State) savedTotals(it history.Item) { d.hub.Usage.Saved(it) }
 
 func (d *State) discardTotals() { d.hub.Usage.Discard() }
 
-// totalsAreDue reports, once, that stored totals must go or be replaced.
+// totalsAreDue reports whether stored totals must be removed or replaced, and clears that flag.
 func (d *State) totalsAreDue() bool { return d.hub.Usage.TakeDue() }
 
-// ExpireTotals removes the totals that are too old, and folds those that take too much
-// memory, with or without a history. Call it every second, off the loops.
+// ExpireTotals removes the totals that are too old, and reduces the detail of those that take
+// too much memory, with or without a history. Call it every second, but not on an event loop.
 func (d *State) ExpireTotals(now time.Time) {
 	d.hub.Usage.Expire(now)
 	d.hub.Usage.Fit(now)

@@ -70,7 +70,7 @@ func TestAnOTelSessionCountsOnceAfterAResumedSessionHasLeftMemory(t *testing.T) 
 	})
 }
 
-// A claimed session stays in memory longer than its twin. Covers R2302.
+// A claimed session stays in memory longer than its OpenTelemetry session. Covers R2302.
 func TestAnOTelSessionCountsOnceAfterItAloneHasLeftMemory(t *testing.T) {
 	withLittleMemory(t, func(t *testing.T, r *rig) {
 		r.store(aeptest.Typed(0, "session.started", ""))
@@ -169,7 +169,7 @@ func TestAnOTelSessionsEarlierDayMovesOnARelayThatIsBehind(t *testing.T) {
 		var projects []string
 		fleet.Usage.Each(first, first, func(total usage.Total) { projects = append(projects, total.Names[usage.Project]) })
 		if !slices.Equal(projects, []string{"shop"}) {
-			t.Errorf("the twin's day has the projects %q", projects)
+			t.Errorf("the OpenTelemetry session's day has the projects %q", projects)
 		}
 	})
 }

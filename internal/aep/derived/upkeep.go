@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// returnWait is how long after a start agents get to be heard again before their
-	// summaries may expire.
+	// returnWait is how long after a start no summary expires, so that agents have time to
+	// reconnect and show that they are alive.
 	returnWait = 90 * time.Second
 	// upkeepInterval is the time between two passes. A pass takes as many rounds, one for
 	// each call of Upkeep, as it needs.
@@ -21,8 +21,9 @@ const (
 	readsPerRound = 32 * catalogPage
 )
 
-// upkeep is the state of erasing summaries. A trim leaves them alone, so they need limits of
-// their own: an age, and the catalog's size (R1610, R1611). Owned by the journal's saver.
+// upkeep is the state of the periodic erasing of summaries. The log's retention does not remove
+// summaries, so they need limits of their own: an age, and the catalog's size (R1610, R1611).
+// Owned by the journal's saver.
 type upkeep struct {
 	returnBy, nextAt, measureAt time.Time
 	savedBytes                  int64 // since the last measurement
@@ -63,7 +64,8 @@ func (d *State) Upkeep() (due bool) {
 	return d.totalsAreDue() || d.hub.Summaries.NeedsSave() || due
 }
 
-// beginExpiries reports whether it has changed a summary.
+// beginExpiries starts a pass that erases each fleet's old summaries. It reports whether it
+// changed a summary, by marking an old session's agent as alive, so that a save is due.
 func (d *State) beginExpiries(now int64) (changed bool) {
 	if d.log.MaxAge == 0 {
 		return false
@@ -78,8 +80,8 @@ func (d *State) beginExpiries(now int64) (changed bool) {
 	return changed
 }
 
-// expiry erases a fleet's summaries that are older than the history's age, unless their
-// agents are there.
+// expiry erases a fleet's summaries that are older than the history's maximum age, unless their
+// agents are still connected or were heard from recently.
 type expiry struct {
 	fleet  *hub.Fleet
 	before int64    // in Unix milliseconds

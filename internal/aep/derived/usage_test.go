@@ -56,7 +56,7 @@ func TestAnOTelSessionsTotalsMoveOnceAfterAnotherRelayHasErasedItsOtherHalf(t *t
 	})
 }
 
-// The adapter returns after an outage, and sends what its twin has reported. Covers R2302.
+// The adapter returns after an outage, and sends what its OpenTelemetry session has reported. Covers R2302.
 func TestAnOTelSessionCountsOnceAfterAClaimHasLoadedItsOtherHalf(t *testing.T) {
 	t.Parallel()
 	aeptest.WithFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *aeptest.FileRig) {

@@ -11,9 +11,10 @@ const (
 	convoyWait  = 5 * time.Second
 )
 
-// convoy lets the first of a fleet's crowd wait for those who are still connecting (R3115).
-// The order of jobs cannot do that, because it only knows who is there. If the backlog is
-// larger than the cache, each handful of readers would load all of it again.
+// convoy makes the first of many returning readers wait for those who are still connecting, so
+// that all read the backlog together (R3115). The order of jobs cannot do that, because it knows
+// only the readers that have arrived. Without the wait, if the backlog is larger than the cache,
+// each handful of readers would load all of it again.
 //
 // The zero value is empty. Any goroutine.
 type convoy struct {

@@ -5,7 +5,7 @@ import "context"
 // CursorStatus is what has become of the place that a cursor names (R839).
 type CursorStatus string
 
-// The fates of a cursor.
+// The statuses of a cursor.
 const (
 	Held    CursorStatus = "held"
 	Expired CursorStatus = "expired" // retention has removed its batch
@@ -26,10 +26,10 @@ func (j *Journal) CursorStatus(ctx context.Context, c Cursor) (CursorStatus, err
 	return status, err
 }
 
-// damaged is the fate of a place that is in this log, in an unreadable batch.
+// damaged is the status of a place that is in this log, in an unreadable batch.
 const damaged CursorStatus = "damaged"
 
-// fate asks the log itself.
+// statusInLog finds a cursor's status by reading its batch from the log.
 func (j *Journal) statusInLog(ctx context.Context, c Cursor, log uint32, applied uint64) (CursorStatus, error) {
 	return statusOf(c, log, applied, func(from, to uint64) (Cursor, trims, error) { return j.firstBatch(ctx, from, to) })
 }

@@ -78,7 +78,7 @@ func (j *Journal) AddErasures(found Erasures) {
 }
 
 // ExpectErasures makes sure that the journal comes to know erasures that another node has
-// applied. If the log does not bring their markers, it is read back (R3546).
+// applied. If the log does not bring their markers, a recovery begins (R3546).
 func (j *Journal) ExpectErasures(expected Erasures) {
 	_ = j.Barrier(func(err error) { // after an error, the caller finds them missing again
 		if err == nil && len(expected.After(j.Erasures())) > 0 {

@@ -43,7 +43,7 @@ func (j *Journal) outcomeLocked() (*commit, error) {
 	case c.isAppliedLocked(&j.stats):
 		return c, nil
 	case c.final && c.resets != j.stats.Resets:
-		// A read-back began in the middle of it, and did not have the rest. A repeat could come
+		// A recovery began in the middle of it, and did not have the rest. A repeat could come
 		// after the next commit, so its submitters must send their events again.
 		return c, ErrReplaced
 	}

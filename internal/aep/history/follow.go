@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// startWaits is how many times Config.Wait the first read-back may fail without
+// startWaits is how many times Config.Wait the first recovery may fail without
 // progress before Start gives up.
 const startWaits = 5
 
@@ -25,16 +25,16 @@ const (
 type follower struct {
 	*Journal
 	next         uint64 // 0 for the oldest
-	restoreTo    uint64 // the last number of the current read-back
-	hasState     bool   // the current read-back has begun
+	restoreTo    uint64 // the last number of the current recovery
+	hasState     bool   // the current recovery has begun
 	live         bool   // and is complete
 	wasLive      bool
 	failingSince time.Time
 	unpacker     unpacker
 	erasedTo     uint64 // the deletions up to here were done before the sink got anything
 
-	following    context.Context // ends when the current read-back's state is of no more use
-	saves        bool            // the current read-back has checkpoints
+	following    context.Context // ends when the current recovery's state is of no more use
+	saves        bool            // the current recovery has checkpoints
 	loadFailures int
 	unusable     error // why the checkpoint is not used, until that is logged
 	reportedAt   time.Time
@@ -70,7 +70,7 @@ func (f *follower) run() {
 	}
 }
 
-// follow reads until the log fails. It starts a read-back if one is due.
+// follow reads until the log fails. It starts a recovery if one is due.
 func (f *follower) follow() error {
 	if !f.hasState {
 		state, err := f.cfg.Log.State(f.ctx)

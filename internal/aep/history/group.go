@@ -55,7 +55,7 @@ type Kind uint8
 // The kinds of records.
 const (
 	KindEvent     Kind = iota // an ordinary event
-	KindTransient             // an agent.* event or a command's copy; never read back
+	KindTransient             // an agent.* event or a command's copy; never replayed in a recovery
 	KindDelete                // drops the earlier events of Session in Fleet
 	KindErase                 // ends Fleet; it is alone in its batch
 )

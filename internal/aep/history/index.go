@@ -25,9 +25,10 @@ const (
 	// The segments get 1/indexShare of the log's size, but at least minIndexBytes.
 	indexShare    = 40
 	minIndexBytes = 1 << 20
-	// A fleet's old batch keeps the log's beginning in place while another's flood passes
-	// through. So there is at most one segment for each segmentLogBytes of the log's size,
-	// and one span for each spanLogBytes. A log without holes needs fewer.
+	// One fleet's old batch keeps the log's beginning in place, while any number of a noisy
+	// fleet's batches are appended and trimmed. So there is at most one segment for each
+	// segmentLogBytes of the log's size, and one span for each spanLogBytes. A log without
+	// holes needs fewer.
 	segmentLogBytes = 64 * segmentPairs
 	spanLogBytes    = 64 * spanBatches
 	minBoundedBytes = 16 << 20

@@ -12,8 +12,8 @@ import (
 const (
 	// trimPoll is how often the journal asks what retention has removed.
 	trimPoll = 5 * time.Second
-	// maxJobs bounds the waiting jobs of a fleet. A consumer has one at a time, so a larger
-	// crowd is split, and its later part loads the blocks again (R3160).
+	// maxJobs bounds the waiting jobs of a fleet. A consumer has one at a time, so if more
+	// consumers catch up at once, the later ones load the blocks again (R3160).
 	maxJobs = 1 << 18
 )
 

@@ -57,7 +57,7 @@ type Stats struct {
 	AppendErrors int64
 	Timeouts     int64
 	Refused      int64 // calls that returned ErrFull
-	Resets       int64 // read-backs after the first
+	Resets       int64 // recoveries after the first
 	Damaged      int64 // unreadable batches that were skipped
 	DroppedEarly int64 // about how many events the log dropped before their age
 	Saves        int64 // complete saves of the checkpoint
@@ -93,7 +93,7 @@ type Journal struct {
 
 	sinkMu chanlock.Mutex // serializes the calls of sink; taken before mu
 	sink   Sink
-	limits State  // guarded by sinkMu: as of the latest read-back
+	limits State  // guarded by sinkMu: as of the latest recovery
 	placed Cursor // guarded by sinkMu: after the last stored record that sink was given
 
 	// The sink again, or nil if it lacks that ability. Start sets them.
@@ -261,7 +261,7 @@ func (j *Journal) Err() error {
 	return nil
 }
 
-// State returns the log's state as of the latest read-back or barrier.
+// State returns the log's state as of the latest recovery or barrier.
 func (j *Journal) State() State {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -117,8 +117,9 @@ type CommitSink interface {
 // Sink is the memory that a Journal keeps in step with its Log. Calls never
 // overlap, and never run on an event loop.
 type Sink interface {
-	// Reset starts a read-back, the first one too: the sink ends its streams,
-	// forgets all events and shows state.Boot.
+	// Reset starts a recovery, which rebuilds the state in memory from the history. It is
+	// called for the first one too: the sink ends its streams, forgets all
+	// events and shows state.Boot.
 	Reset(state State)
 	// Apply takes records in log order. It may block until ctx ends. It may
 	// keep Record.Parsed and the strings, but must copy Record.Text.
@@ -128,6 +129,6 @@ type Sink interface {
 	// Dropped takes the place of Apply for a hole in a FleetLog, which ends at end. fleets
 	// has those that may have had batches in it, each with its latest dropped one.
 	Dropped(end Cursor, fleets map[string]Drop)
-	// Restored ends a read-back.
+	// Restored ends a recovery.
 	Restored()
 }

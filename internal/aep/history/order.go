@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// lane is one way to choose a fleet's next job. The lanes that have jobs share the fleet's
-// time, so none waits for another to become empty (R3113).
+// jobQueue identifies one of the queues in which a fleet's reads of the history wait. The queues
+// that have jobs share the fleet's time, so none waits for another to become empty (R3113).
 type jobQueue int
 
 const (
@@ -22,12 +22,14 @@ const (
 	queueCount
 )
 
-// queueCosts weighs each lane's time. The last two get less, because they take readers out of a
-// crowd, to blocks that may be gone again before the others come.
+// queueCosts weights the time that each queue's jobs take. The last two queues get a smaller
+// share, because they move single readers ahead of the others who are catching up. The blocks
+// that such a reader loads may leave the cache before the others need them.
 var queueCosts = [queueCount]time.Duration{1, 1, 1, 1, 8, 8}
 
-// patience is how long queueFurthest must have had jobs without a pause before those two lanes
-// get any time. A short queue ends soonest in its own order.
+// patience is how long queueFurthest must have had jobs without a pause before
+// queueLongest and queueNewest get any time. A short backlog is cleared soonest if
+// the reader furthest back always goes first.
 const patience = 100 * time.Millisecond
 
 // job is work that waits for its fleet's turn.
@@ -52,8 +54,8 @@ type order struct {
 	lists    [queueCount]list.List // all but queueFurthest
 	furthest jobHeap
 	busyFrom time.Time                 // when furthest was last empty
-	used     [queueCount]time.Duration // weighted, and at least now: an idle lane earns no credit
-	now      time.Duration             // what the lane that was chosen last had used
+	used     [queueCount]time.Duration // weighted, and at least now: an idle queue earns no credit
+	now      time.Duration             // what the queue that was chosen last had used
 	pushed   uint64
 }
 
@@ -76,7 +78,7 @@ func (o *order) push(j *job) {
 	}
 }
 
-// pop takes the first job of the lane that has used least. There must be one.
+// pop takes the first job of the queue that has used least time. There must be one.
 func (o *order) pop() (next *job, from jobQueue) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -108,7 +110,7 @@ func (o *order) firstLocked(l jobQueue) *job {
 	return nil
 }
 
-// charge counts a job's time, which a coarse clock may give as 0, for the lane that chose it.
+// charge counts a job's time, which a coarse clock may give as 0, for the queue that chose it.
 func (o *order) charge(l jobQueue, took time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

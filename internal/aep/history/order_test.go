@@ -57,5 +57,5 @@ func TestNobodyWaitsForEndlessReaders(t *testing.T) {
 	f("a reader near the head", &job{queue: queueNear}, 1)
 	f("a reader that scans alone", &job{queue: queueAlone}, 1)
 	f("a new reader", &job{queue: queueFurthest, place: 9, isNew: true}, 2)
-	f("a reader in front of the crowd", &job{queue: queueFurthest, place: 9}, readers+10)
+	f("a reader in front of many others", &job{queue: queueFurthest, place: 9}, readers+10)
 }

@@ -94,7 +94,7 @@ func (r *Reader) OfFleet(fleet string) {
 func (r *Reader) OfKeys(sets [][]uint64) { r.keys = append(sets, r.keys...) }
 
 // StopAt lets a page end with the cached blocks, at a place for which enough reports true.
-// A crowd that can go on elsewhere then does not read the log's growing tail.
+// Readers that can continue from memory then do not each read the log's growing tail.
 func (r *Reader) StopAt(enough func(Cursor) bool) { r.enough = enough }
 
 // Cursor returns the place that the reader has reached.
@@ -103,10 +103,10 @@ func (r *Reader) Cursor() Cursor { return r.at }
 // Schedule is [Journal.Schedule] for a job that calls Read. Among its fleet's jobs, it waits
 // according to the reader's place (R3113).
 //
-// The reader furthest back goes first, so that a crowd gathers. But if readers overtook
-// each other at every block, each would need a job for each block. So a reader keeps its
-// rank for a stage of the log that fits well into the cache. The first few load that stage,
-// and the others pass it in one job.
+// The reader furthest back goes first, so that readers bunch up and share cached blocks.
+// But if readers overtook each other at every block, each would need a job for each block. So
+// a reader keeps its rank for a stage of the log that fits well into the cache. The first few
+// load that stage, and the others pass it in one job.
 func (r *Reader) Schedule(fleet string, run func(context.Context)) error {
 	x := &r.j.index
 	_, applied, _ := r.j.readable() // Read reports the error

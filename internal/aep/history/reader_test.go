@@ -95,7 +95,7 @@ func TestTrimOfNoEventIsNoGap(t *testing.T) {
 	})
 }
 
-// trimmedLog loses a batch after State, before the read-back begins.
+// trimmedLog loses a batch after State, before the recovery begins.
 type trimmedLog struct{ *historytest.Memory }
 
 func (l trimmedLog) Follow(ctx context.Context, from uint64, deliver func(uint64, [][]byte) error) error {

@@ -15,13 +15,13 @@ const (
 	// maxLoadFailures is how often a checkpoint may be out of reach before the log is read
 	// without it.
 	maxLoadFailures = 5
-	// progressInterval is the time between two lines about a long read-back.
+	// progressInterval is the time between two lines about a long recovery.
 	progressInterval = 5 * time.Second
 )
 
 var errNotContinued = errors.New("the history no longer continues its checkpoint")
 
-// begin starts a read-back: from the checkpoint if it is usable, or else from the oldest
+// begin starts a recovery: from the checkpoint if it is usable, or else from the oldest
 // batch (R1604, R1605).
 func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 	s := &f.saver
@@ -78,7 +78,7 @@ func (f *follower) clear(catalog Catalog) bool {
 	return err == nil
 }
 
-// beginWithOldest starts a read-back of the whole log.
+// beginWithOldest starts a recovery of the whole log.
 func (f *follower) beginWithOldest(start Start) error {
 	f.reset(start)
 	if f.deriver == nil {
@@ -175,7 +175,7 @@ func (f *follower) checkContinues(m *mark) (*Drops, error) {
 	return state.Drops, err
 }
 
-// report says why a read-back begins with the oldest batch, and now and then how far it is.
+// report says why a recovery begins with the oldest batch, and now and then how far it is.
 func (f *follower) report(number uint64, parts [][]byte) {
 	if f.live || len(parts) == 0 {
 		return

@@ -24,7 +24,7 @@ func simulate(t *testing.T, test func(*testing.T, *historytest.Memory)) {
 	}
 }
 
-// node is a journal with a sink that notes each text, and read-backs in brackets.
+// node is a journal with a sink that notes each text, and recoveries in brackets.
 type node struct {
 	*history.Journal
 	stateless

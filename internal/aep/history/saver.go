@@ -73,7 +73,7 @@ type saver struct {
 	wake  signal
 	ended signal // a save has succeeded or failed
 
-	// Atomic. What the sink has got since the last cut.
+	// Atomic. What the sink has got since the last save began.
 	bytes   atomic.Int64
 	deleted atomic.Uint64 // the last batch with a deletion marker
 
@@ -86,7 +86,7 @@ type saver struct {
 	number       uint64 // of the last mark
 	savedAt      time.Time
 	retry        bool // a save has failed, or the sink has asked for one
-	// The erasures as of the latest save's cut, and of the latest complete one's.
+	// The erasures as of the start of the latest save, and of the latest complete save.
 	cutErasures, savedErasures Erasures
 	// reread ends the follower's Follow, so that it loads the checkpoint again.
 	reread context.CancelCauseFunc

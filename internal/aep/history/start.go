@@ -1,6 +1,6 @@
 package history
 
-// Start is all that a [Deriver] needs to begin a read-back.
+// Start is all that a [Deriver] needs to begin a recovery.
 type Start struct {
 	Log State
 	// Items is what the checkpoint has, even if it is of no use, because the items of

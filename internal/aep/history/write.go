@@ -260,7 +260,7 @@ func (w *writer) noteStored(c *commit, began time.Time, last uint64, resets int6
 }
 
 // awaitFollower waits until the follower has the commit, so that the next one cannot come
-// before it. It returns false if a read-back came between and did not contain the commit:
+// before it. It returns false if a recovery came between and did not contain the commit:
 // the log that took it may be gone.
 func (j *Journal) awaitFollower(c *commit) (has bool) {
 	j.await(j.ctx, j.wakeWriter, func() bool {

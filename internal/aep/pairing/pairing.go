@@ -30,10 +30,10 @@ func Part(id string, part uint32) string {
 	return id + "." + strconv.FormatUint(uint64(part), 10)
 }
 
-// OTelSession returns the name of an ID's twin.
+// OTelSession returns the name of the OpenTelemetry session that is paired with an ID.
 func OTelSession(id string) string { return id + aep.ReportedSuffix }
 
-// CutOTelSuffix returns the ID of a twin, and reports whether the session is one.
+// CutOTelSuffix returns ID for the name ID.otel, and reports whether the name has that suffix.
 func CutOTelSuffix(session string) (id string, isOTelSession bool) {
 	if !aep.OnlyReports(session) {
 		return session, false
@@ -41,9 +41,11 @@ func CutOTelSuffix(session string) (id string, isOTelSession bool) {
 	return strings.TrimSuffix(session, aep.ReportedSuffix), true
 }
 
-// Find returns the ID whose twin a session pairs with, and which part of that ID it is.
-// A tool's own ID may end in a number, so a twin of the whole name comes first. A twin is
-// no part of another.
+// Find pairs an adapter's session with an OpenTelemetry session. It returns the ID that they
+// share, and which part of that ID the session is. hasOTelSession reports whether ID.otel exists.
+//
+// A tool's own ID may end in a number, so for job.2, Find tries job.2.otel before job.otel.
+// ok is false if neither exists, or if session is itself an OpenTelemetry session.
 func Find(session string, hasOTelSession func(id string) bool) (id string, part uint32, ok bool) {
 	if aep.OnlyReports(session) {
 		return "", 0, false

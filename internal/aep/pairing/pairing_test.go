@@ -34,7 +34,7 @@ func FuzzSplit(f *testing.F) {
 			t.Errorf("%q is part %d of %q", session, part, id)
 		}
 		if id, isOTelSession := CutOTelSuffix(session); isOTelSession && (id == "" || OTelSession(id) != session) {
-			t.Errorf("%q is the twin of %q", session, id)
+			t.Errorf("%q is the OpenTelemetry session of %q", session, id)
 		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Limits of one session's activity (R845). Beyond each, the earliest one goes.
+// Limits of one session's activity (R845). When a list is full, its earliest entry is dropped.
 const (
 	maxOpenQuestions = 1024
 	maxOpenRuns      = 256
@@ -23,9 +23,10 @@ const (
 // BeforeAll is below the position of every event.
 var BeforeAll = stream.Sequence{Seq: -1}
 
-// activity derives a session's state from its events (R58). It compares their
-// positions, so they may come in any order and more than once. Only among the texts
-// under an open question's id does the order of arrival decide (repeats.go).
+// activity derives a session's state (active, waiting, idle or ended) from its events (R58). It
+// compares the events' positions, so they may arrive in any order and more than once. The order
+// of arrival matters in one case only: of several texts for one open question's id, the first
+// to arrive is kept (repeats.go).
 type activity struct {
 	origin  Origin
 	endedAt stream.Sequence // of the last session.ended
@@ -44,7 +45,7 @@ type work struct {
 	runEnded  stream.Sequence
 	paused    stream.Sequence // of the last pause
 	unpaused  stream.Sequence // of the last event that ends a pause
-	settled   stream.Sequence // of the last closing that did not fit
+	settled   stream.Sequence // of the latest closing that was dropped because closings was full
 	textBytes int             // of the boundaries
 }
 
@@ -65,18 +66,20 @@ func PositionOf(ev *aep.Event) stream.Sequence {
 	return stream.Sequence{Epoch: ev.Epoch(), Seq: seq}
 }
 
-// questionKey and runKey are stored, so they have no random seed. A collision could only
-// close something in the publisher's own session.
+// questionKey hashes a question's id. Its results and those of runKey are stored, so the hash
+// has no random seed. A crafted collision could only close a question or run in the publisher's
+// own session.
 func questionKey(id string) uint64 { return xxhash.Sum64String(id) }
 
-// runKey also reports whether ev names a run.
+// runKey returns the hash of the name of an event's run, and whether the event names a run.
 func runKey(ev *aep.Event) (uint64, bool) {
 	run, ok := ev.Lookup("run")
 	var buf [64]byte
 	return ^xxhash.Sum64(run.AppendString(buf[:0])), ok
 }
 
-// runName returns a copy, or "" if the name is too long: a part would name no run.
+// runName returns a copy of the name of an event's run. It returns "" if the name is too long
+// to keep, because a truncated name would not identify the run.
 func runName(ev *aep.Event) string {
 	run, _ := ev.Lookup("run")
 	var buf [64]byte
@@ -123,7 +126,7 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 			w.measure()
 		}
 	case "tool.requested":
-		if isLatest { // the end of a late one may have come already
+		if isLatest { // a call that arrives out of order may have ended already
 			a.begin().startTool(ev, m)
 		}
 	case "tool.completed", "tool.failed", "tool.denied":
@@ -189,9 +192,11 @@ func (c boundary) closes(m boundary) bool {
 	return (c.key == m.key || c.key == m.run) && !c.at.Less(m.at)
 }
 
-// isClosed reports whether a run or question was closed before it came. If its
-// closing may be forgotten, a known position shows that it is a resend. That does not hold
-// at the closing's own position, which a client's questions may share (R3355).
+// isClosed reports whether a run or question that has just arrived was closed already. Usually
+// w.closings has the event that closed it. That list is bounded, so m also counts as closed if
+// its position was seen before and precedes a closing that was dropped: it is then a resend. A
+// position equal to that closing's does not count, because a client may send several questions
+// at one position (R3355).
 func (w *work) isClosed(m boundary, seen bool) bool {
 	return (seen && m.at.Less(w.settled)) || slices.ContainsFunc(w.closings, func(c boundary) bool { return c.closes(m) })
 }
@@ -267,7 +272,8 @@ func putBoundary(list []boundary, m boundary, limit int) (_ []boundary, dropped 
 	return slices.Delete(list, 0, 1), dropped
 }
 
-// keptQuestion returns ev, or as much of a large one as a list could show.
+// keptQuestion returns what a summary keeps of a question: the event itself, or for a large one
+// a copy without its data. It returns nil if even that copy is too large to show in a list.
 func keptQuestion(ev *aep.Event) *aep.Event {
 	if !isLarge(ev) {
 		return ev

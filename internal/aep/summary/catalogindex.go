@@ -12,9 +12,10 @@ import (
 // maxCatalogIndexBytes bounds one fleet's CatalogIndex.
 const maxCatalogIndexBytes = 64 << 20
 
-// CatalogIndex has an entry for each summary that is not in memory, from the newest back to
-// its Reach. Lists extend it as far as they need, and a summary that leaves memory adds
-// itself. Any goroutine, off the loops.
+// CatalogIndex lets a filtered list of sessions find the summaries that are only in the catalog
+// on disk, without reading them all. It has an entry for each such summary, from the newest
+// back to its Reach. A list extends it further back as needed, and a summary that is evicted
+// from memory is added at once. Any goroutine may use it, except an event loop.
 type CatalogIndex struct {
 	table *Table // immutable
 
@@ -22,11 +23,12 @@ type CatalogIndex struct {
 
 	// Guarded by the table's mu.
 	index
-	spilled []string // were waiting for a save when it began, and are not in it yet
+	spilled []string // evicted but unsaved when the index was created, and not indexed yet
 	reaches [history.Classes]Reach
 }
 
-// Reach is the earliest write that a CatalogIndex covers. It is zero if that covers all.
+// Reach says how far back a CatalogIndex goes: the earliest write that it covers. It is zero if
+// the index covers the whole catalog.
 type Reach struct {
 	At     Place
 	Millis int64
@@ -55,10 +57,12 @@ func (t *Table) CatalogIndex() *CatalogIndex {
 // maxBytes is at most a quarter of the budget that all fleets' tables share.
 func (x *CatalogIndex) maxBytes() int64 { return x.table.set.plan.Fit(4*maxCatalogIndexBytes) / 4 }
 
-// noteEvictedLocked follows a summary's move from memory to the catalog.
+// noteEvictedLocked adds a summary that is being evicted from memory to the catalog's index, if
+// there is one.
 func (t *Table) noteEvictedLocked(m *summary) {
 	if t.searched && !t.cataloged {
-		// This is the first, so an index that begins now covers all without reading the disk.
+		// This is the first eviction, so an index that is created now covers the whole catalog
+		// without reading the disk.
 		t.inCatalog = &CatalogIndex{table: t}
 	}
 	x := t.inCatalog
@@ -71,15 +75,16 @@ func (t *Table) noteEvictedLocked(m *summary) {
 	}
 }
 
-// noteUncatalogedLocked follows the erasure of a summary, or its return to memory.
+// noteUncatalogedLocked counts an entry of the catalog's index as obsolete, because its summary
+// was erased or loaded into memory. It drops the index once most entries are obsolete.
 func (t *Table) noteUncatalogedLocked() {
 	if t.inCatalog != nil && t.inCatalog.noteObsolete() {
 		t.inCatalog = nil
 	}
 }
 
-// Reach also reports whether there is room to extend the index. A quarter is left for
-// summaries that leave memory later.
+// Reach returns how far back the index goes, and whether there is room to extend it. A quarter
+// of its memory is reserved for summaries that are evicted later.
 func (x *CatalogIndex) Reach() (_ Reach, hasRoom bool) {
 	x.table.mu.Lock()
 	defer x.table.mu.Unlock()
@@ -112,7 +117,8 @@ func (x *CatalogIndex) Extend(count int, read func(class uint8, before history.C
 	reach := x.reaches[class]
 	t.mu.Unlock()
 
-	// These come first, so that the reads below find any that have been saved meanwhile.
+	// Index the evicted but unsaved summaries first. If one has been saved meanwhile, a later
+	// read of the catalog finds it.
 	for _, name := range spilled {
 		if it, _ := t.Locate(name); it != nil {
 			x.addItem(*it)
@@ -140,7 +146,8 @@ func (x *CatalogIndex) Extend(count int, read func(class uint8, before history.C
 	return nil
 }
 
-// addItem makes a damaged summary everybody's candidate, so that lists still report it.
+// addItem adds a stored summary to the index. A damaged one is indexed as a possible match for
+// every filter, so that lists come across it and report the damage.
 func (x *CatalogIndex) addItem(it history.Item) {
 	var common aep.Common
 	if s, err := decode(it.Name, it.Data); err == nil {

@@ -14,11 +14,11 @@ type changes struct {
 	all             bool // any row may have changed; the sets are incomplete
 }
 
-// TakeChanges returns the sessions whose rows may have changed, appeared or
-// gone since it last returned them. On a tick it returns all of them, and applies
-// the passing of time; otherwise only those whose questions have changed. If all is
-// true, names is incomplete, and the caller must compare all rows. Off the
-// loops.
+// TakeChanges returns the sessions whose rows may have changed, appeared or disappeared since
+// the last call. With tick, which the periodic update sets, it first ages the rows and then
+// returns all such sessions. Without it, it returns only those whose questions have changed. If
+// all is true, names is incomplete, and the caller must compare all rows. Do not call it on an
+// event loop.
 func (t *Table) TakeChanges(tick bool) (names []string, all bool) {
 	if tick {
 		t.sweep(time.Now().UnixMilli(), false)
@@ -41,7 +41,8 @@ func (t *Table) TakeChanges(tick bool) (names []string, all bool) {
 	return names, taken.all
 }
 
-// HasChanges reports whether anything but the passing of time waits for [Table.TakeChanges].
+// HasChanges reports whether [Table.TakeChanges] has changes to return, not counting those that
+// the passing of time may cause.
 func (t *Table) HasChanges() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

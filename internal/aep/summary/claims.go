@@ -9,8 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-// claimState caches whether a table's claims have a summary's session, so that a write
-// looks nothing up.
+// claimState caches in a summary whether its session is in Table.claims, to save a map lookup
+// for each event.
 type claimState uint8
 
 const (
@@ -77,7 +77,7 @@ func (t *Table) IsConnected(name string) bool {
 	return claimed && (m == nil || !m.hasEnded())
 }
 
-// IsOpen reports whether a session has not ended, and is young enough for a row.
+// IsOpen reports whether a session has not ended, and is recent enough to have a row.
 func (t *Table) IsOpen(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -85,8 +85,8 @@ func (t *Table) IsOpen(name string) bool {
 	return m != nil && !m.hasEnded() && m.isRecent(time.Now().UnixMilli())
 }
 
-// CommonAttributes returns those on which all events of a session agree, and false if
-// its summary is not in memory.
+// CommonAttributes returns the attributes that have the same value in all events of a session.
+// ok is false if the session's summary is not in memory.
 func (t *Table) CommonAttributes(name string) (_ aep.Common, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

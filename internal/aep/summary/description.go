@@ -26,13 +26,13 @@ type sessionState struct {
 	model  string  // from session.started, for usage that names none
 }
 
-// add takes an event. seen says that an earlier one had the same position, and
-// latest that all had a lower one.
+// add applies an event. seen says that an earlier event had the same position, and latest that
+// all earlier events had a lower one.
 func (st *sessionState) add(ev *aep.Event, seen, latest bool) {
 	if st.started == 0 && st.latest == BeforeAll {
 		st.started = secondsOf(ev)
 	}
-	if !seen { // first, so that a question's own names do not rename it
+	if !seen { // before the question opens, so that its own names do not mark it as renamed
 		st.learnNames(ev, latest)
 	}
 	st.activity.add(ev, seen)
@@ -77,11 +77,12 @@ type Description struct {
 	content
 }
 
-// descriptionOf folds a session's events, which are in order and not empty. owner may be "".
+// descriptionOf builds a session's description from its events alone. They must be in order,
+// and there must be at least one. owner may be "".
 func descriptionOf(events []*aep.Event, owner string) Description {
 	last := events[len(events)-1]
 	st := sessionState{activity: newActivity(last.Session())}
-	st.own(owner) // first, so that no event's person renames a question
+	st.own(owner) // first, so that a person named in an event marks no question as renamed
 	source := ""
 	for i, ev := range events {
 		if i > 0 && PositionOf(ev) == PositionOf(events[i-1]) && !st.origin.reports {
@@ -100,10 +101,11 @@ func descriptionOf(events []*aep.Event, owner string) Description {
 	return d
 }
 
-// Describe returns the JSON members of a session in the plain list, or nil if it is not
-// listed. held are its buffered events that match the filter, in order. The state and
-// the questions are the summary's if the reader may have it, because the buffer may
-// have lost what decides them (R844). cacheable says that only an event can change them.
+// Describe returns the JSON members of a session for the plain list of sessions, or nil if it
+// is not listed. held are the session's buffered events that match the filter, in order. The
+// state and the questions come from the summary if the filter lets the reader see it, because
+// the buffer may have dropped the events that decide them (R844). cacheable says that the
+// result can change only through an event, not with time.
 func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, ceiling aep.Ceiling) (members []byte, cacheable bool) {
 	d, stored := t.Description(name, filter)
 	switch {
@@ -128,9 +130,10 @@ func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, cei
 	return members, !mayFallSilent
 }
 
-// Listed returns a session's element of a list: its members, and what changes without
-// an event. A reader who may not have the summary learns only whether the session is
-// claimed (R1109).
+// Listed returns a session's JSON object for a list. It adds to members the values that can
+// change without an event, such as whether the agent is connected. If the filter does not let
+// the reader see the summary, it adds only the fleet and whether the session is claimed
+// (R1109).
 func (t *Table) Listed(name string, members []byte, filter *aep.Filter, ceiling aep.Ceiling, cl Claim) []byte {
 	b := append(append(make([]byte, 0, len(members)+256), '{'), members...)
 	c, stored := t.presence(name, filter)

@@ -7,16 +7,19 @@ import (
 )
 
 const (
-	// A relay that knows of an old session's agent says so in the stored summary, from
-	// keptFor before its expiry on. Others on the same file then spare it for as long (R1610).
+	// keptFor coordinates expiry between relays that share a history file. From keptFor before a
+	// summary would expire, a relay that knows its agent to be alive writes the current time
+	// into the stored summary. The other relays do not erase it for keptFor after that time
+	// (R1610).
 	keptFor = 75 * time.Second
 	// agingStep is how many summaries Aging looks at under the lock.
 	agingStep = 1024
 )
 
-// Aging returns the sessions in memory that were last written before a time, and whose agents
-// are gone. It keeps the others, and reports whether that needs saving. Times are in Unix
-// milliseconds.
+// Aging finds the summaries in memory that may expire: silent lists the sessions that were last
+// written before the time before, and whose agents are gone. Summaries that are old or nearly
+// so, but whose agents are alive, are marked to be kept, and kept reports that such marks need
+// saving. Times are in Unix milliseconds.
 func (t *Table) Aging(before, now int64) (silent []string, kept bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -43,7 +46,8 @@ func (t *Table) isAttendedLocked(m *summary, now int64) bool {
 	return !m.hasEnded() && (m.heard(now) || t.isClaimedLocked(m))
 }
 
-// IsKept reports whether a relay has lately found the agent of a stored summary.
+// IsKept reports whether a relay has marked a stored summary, within the last keptFor, as
+// having a live agent. Such a summary must not expire.
 func IsKept(it history.Item, now int64) bool {
 	s, err := decode(it.Name, it.Data)
 	return err == nil && now-s.keptMillis < keptFor.Milliseconds()
@@ -64,8 +68,9 @@ func (t *Table) Expire(name string, before, now int64) {
 	t.eraseLocked(name)
 }
 
-// Displace is Forget for room. It spares a session that is claimed or has changed since it
-// was stored, and reports whether it has erased the summary.
+// Displace erases a stored summary to make room in the catalog, and reports whether it did. It
+// leaves the summary alone if the session is open and claimed, or has changed since it was
+// stored. As with Forget, later summaries of unknown sessions may then be incomplete.
 func (t *Table) Displace(it history.Item) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

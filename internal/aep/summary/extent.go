@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	// A zone is 1 << zoneBits batches. An extent lists its last maxZones, so that the last
-	// events of a session that seldom speaks are found without a search of the whole index.
+	// A zone is a range of 1 << zoneBits consecutive batches of the history. An Extent lists the
+	// last maxZones zones that have events of its session, so that the latest events of a mostly
+	// quiet session are found without searching the whole index.
 	zoneBits = 5
 	maxZones = 128
 )
@@ -15,7 +16,8 @@ const (
 // Extent says where a session's events are in the history.
 type Extent struct {
 	First uint64 // the batch in which its summary begins
-	// Forgotten is the last batch that may hold events of an earlier summary, or 0.
+	// Forgotten is the last batch that may hold events from an earlier summary of this session,
+	// which the table has dropped; or 0.
 	Forgotten uint64
 	zones     []uint64 // in order
 	// late covers the batches with events that did not raise the highest position.
@@ -28,7 +30,8 @@ func (x *Extent) clone() Extent {
 	return Extent{x.First, x.Forgotten, slices.Clone(x.zones), slices.Clone(x.late)}
 }
 
-// InOrder reports whether the session's events in a batch are above all earlier ones.
+// InOrder reports whether the session's events in a batch all have higher positions than its
+// events in earlier batches.
 func (x *Extent) InOrder(batch uint64) bool {
 	return !slices.ContainsFunc(x.late, func(r batchRange) bool { return r.from <= batch && batch <= r.to })
 }

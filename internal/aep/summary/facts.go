@@ -22,8 +22,8 @@ type facts struct {
 	labelLevel, titleLevel aep.Level // of the events that had them
 }
 
-// learn takes what an event says. One that is not the session's latest only fills
-// in what is missing.
+// learn takes the names and other facts from an event. Unless the event is the session's
+// latest, it only fills in facts that are still missing.
 func (f *facts) learn(ev *aep.Event, latest bool) {
 	var buf [128]byte
 	if v, ok := ev.Lookup(aep.AttrProject); ok && !v.EqualString(f.project) {
@@ -60,7 +60,8 @@ func (f *facts) learnStart(ev *aep.Event, latest bool) {
 	}
 }
 
-// learnHost is learn for the host. It need not see a source twice in a row.
+// learnHost takes the host from an event's source, by the same rule as learn. The caller may
+// skip it if the source is that of the previous event.
 func (f *facts) learnHost(ev *aep.Event, latest bool) {
 	setFact(&f.host, aep.SourceHost(ev.Source()), latest)
 }

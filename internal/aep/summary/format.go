@@ -156,7 +156,7 @@ func describeAmounts(c *fields.Codec, a *amounts) {
 	}
 }
 
-// DescribeState passes what a checkpoint keeps of the set besides its tables.
+// DescribeState reads or writes what a checkpoint stores of the set itself: its latest loss.
 func (s *Set) DescribeState(c *fields.Codec) {
 	lost := *s.loss.Load()
 	describePlace(c, &lost.at)
@@ -166,7 +166,8 @@ func (s *Set) DescribeState(c *fields.Codec) {
 	}
 }
 
-// DescribeState passes what a checkpoint keeps of the table besides its summaries.
+// DescribeState reads or writes what a checkpoint stores of the table besides its summaries:
+// the latest write to a summary that it has dropped.
 func (t *Table) DescribeState(c *fields.Codec) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

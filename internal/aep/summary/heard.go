@@ -8,15 +8,16 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-// heardFor is how long an event shows that its source is alive: three of the
-// protocol's usual heartbeats (R1102).
+// heardFor is how long a source counts as alive after an event: three of the protocol's usual
+// heartbeat intervals (R1102).
 const heardFor = 90 * time.Second
 
 // emitterOverhead is an emitter's share of its map.
 const emitterOverhead = 48
 
-// emitter is a source of events. It lasts as long as a summary refers to it, which
-// bounds their number. Guarded by its table's mu.
+// emitter records when one source of events was last heard from. Its sessions share it, and it
+// is removed with the last summary that refers to it, which bounds the number of emitters.
+// Guarded by its table's mu.
 type emitter struct {
 	source   string
 	millis   int64 // of its latest event
@@ -47,8 +48,9 @@ func (t *Table) hearLocked(ev *aep.Event, millis int64) {
 	}
 }
 
-// hearSessionLocked notes an event of m. A session's emitter is that of its latest
-// event. It returns by how many bytes the emitters have grown.
+// hearSessionLocked records that the source of an event of m is alive. If the event is the
+// session's latest, its source becomes the session's emitter. It returns by how many bytes the
+// table's emitters have grown.
 func (t *Table) hearSessionLocked(m *summary, ev *aep.Event, latest bool, millis int64) (growth int64) {
 	if source := sourceOf(ev); m.emitter == nil || m.emitter.source != source {
 		m.learnHost(ev, latest)

@@ -12,13 +12,13 @@ import (
 // blockSessions is the size of a block, and so of one step of a list.
 const blockSessions = 512
 
-// index finds the summaries that a filter may match, with the blocks of package postings.
-// A table has none until a list needs it. From then on writers append a name for each
-// summary, and readers build the postings.
+// index finds the summaries that a filter may match. It is an inverted index in blocks; see
+// package postings. A table has none until a list of sessions needs it. From then on, writers
+// append an entry for each new summary, and readers build the postings of full blocks.
 //
-// An entry never changes. An event can only take away from a session's common attributes,
-// so old keys still include every match (SUMMARY-8). A name may be there twice, or without
-// a summary.
+// An entry is never updated. An event can only remove attributes from those that all of a
+// session's events share, so an old entry may give a false match but never misses one
+// (SUMMARY-8). A session may have two entries, and an entry may outlive its summary.
 type index struct {
 	building sync.Mutex // so that each block is built once; taken before the table's mu
 
@@ -54,14 +54,16 @@ func (x *index) add(w LastWrite, common aep.Common) {
 
 func commonBytes(c aep.Common) int64 { return int64(unsafe.Sizeof(c)) + int64(len(c)) }
 
-// noteObsolete counts an entry that has lost its summary, and reports whether over half have.
-// A new index then costs no more than the changes since the last one.
+// noteObsolete counts an entry whose summary is gone, and reports whether over half of the
+// entries are obsolete. The caller then drops the index: rebuilding it costs no more than the
+// changes that made it obsolete.
 func (x *index) noteObsolete() (mostly bool) {
 	x.obsolete++
 	return 2*x.obsolete > len(x.blocks)*blockSessions
 }
 
-// blockOf returns a copy of a block, with postings if it is full. Writers do not wait for those.
+// blockOf returns a copy of a block of an index. If the block is full, it first builds the
+// block's postings, without holding the table's lock, so that writers do not wait.
 func (t *Table) blockOf(x *index, number int) block {
 	x.building.Lock()
 	defer x.building.Unlock()
@@ -100,9 +102,9 @@ func (b *block) build() (growthBytes int64) {
 	return growthBytes + int64(b.postings.Bytes())
 }
 
-// candidates returns the offsets of the entries that a filter may match. sets are its
-// Candidates. A false candidate may cost a read of the disk, so all sets count, not only
-// the rarest.
+// candidates returns the offsets of the block's entries that a filter may match. sets is
+// filter.Candidates(); a match needs a key from each set. A false match may cost a read from
+// disk, so this intersects all sets instead of using only the most selective one.
 func (b *block) candidates(filter *aep.Filter, sets [][]uint64) (offsets []uint16) {
 	var served bool
 	if b.postings != nil {

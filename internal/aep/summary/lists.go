@@ -1,7 +1,8 @@
 package summary
 
-// lists has each of a person's summaries once, by its state and its claim. An ended
-// session's claim does not count, because a socket keeps it until it closes.
+// lists sorts one person's summaries by state and by whether an agent's socket claims the
+// session. Each summary is in exactly one list. A claim on an ended session is ignored, because
+// a socket keeps its claims until it closes.
 type lists struct {
 	waiting, ended, quiet        summaryList // quiet has the other states
 	claimedWaiting, claimedQuiet summaryList
@@ -28,7 +29,8 @@ func (l *summaryList) push(m *summary) {
 	l.newest = m
 }
 
-// insert links m in the order of writes. It looks at the newest, and then from the oldest on.
+// insert links m into the list at its place in the order of writes. It tries the newest end
+// first, and otherwise searches from the oldest.
 func (l *summaryList) insert(m *summary) {
 	if l.newest == nil || l.newest.written.Compare(m.written) <= 0 {
 		m.moved = l.newest != nil && l.newest.moved
@@ -79,8 +81,9 @@ func (t *Table) listOf(m *summary) *summaryList {
 	return &m.holder.quiet
 }
 
-// oldest returns the least recently written summary, or nil. Those with an open question
-// come after the others, and the claimed ones last (R1641); rank rises in that order.
+// oldest returns the person's summary that should be evicted first, or nil. That is the least
+// recently written one of the lowest rank. The ranks are, from 0: unclaimed without a question,
+// unclaimed with one, claimed without a question, claimed with one (R1641).
 func (l *lists) oldest() (_ *summary, rank int) {
 	spare := l.quiet.oldest
 	for _, m := range [...]*summary{l.ended.oldest, l.failed.oldest} {

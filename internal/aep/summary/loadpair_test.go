@@ -19,7 +19,7 @@ func TestLoadPairFindsTheOtherHalf(t *testing.T) {
 		}
 		NewSet().NewTable("", nil).LoadPair(session, load, func(_, _ string) bool { return true })
 		if !slices.Equal(got, want) {
-			t.Errorf("%s among %q recalls %q, want %q", session, cataloged, got, want)
+			t.Errorf("%s among %q loads %q, want %q", session, cataloged, got, want)
 		}
 	}
 	f("job.3", []string{"job", "job.2", "job.otel"}, "job.otel", "job", "job.2")

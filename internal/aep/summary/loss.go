@@ -43,7 +43,7 @@ func (t *Table) NoteLoss(at Place, millis int64) {
 // HasLoss reports whether the table has a loss of its own.
 func (t *Table) HasLoss() bool { return t.loss.Load() != nil }
 
-// DescribeLoss passes that loss, for a checkpoint.
+// DescribeLoss reads or writes the table's own loss, for a checkpoint.
 func (t *Table) DescribeLoss(c *fields.Codec) {
 	lost := *cmp.Or(t.loss.Load(), new(loss))
 	describePlace(c, &lost.at)
@@ -79,8 +79,10 @@ func (t *Table) isIncomplete(m *summary) bool {
 	return m.suspect || m.written.Compare(t.latestLoss().at) < 0
 }
 
-// suspectsLocked reports whether a summary may lack events that precede ev. Call it before
-// ev is added.
+// suspectsLocked reports whether a summary may lack events that came before ev. An existing
+// summary may if events were lost after its last write, unless ev has the very next position. A
+// new summary may if ev is not the start of its session, and events or summaries were lost
+// recently. Call it before ev is added.
 func (t *Table) suspectsLocked(m *summary, ev *aep.Event, millis int64) bool {
 	lost := t.latestLoss()
 	if m.events > 0 {
@@ -93,8 +95,9 @@ func (t *Table) suspectsLocked(m *summary, ev *aep.Event, millis int64) bool {
 	if lostMillis == 0 || isBeginning(ev) {
 		return false
 	}
-	// What was lost longer ago would have been erased by now. Most sessions that only report
-	// do not say that they begin, so they are trusted sooner.
+	// A loss stops mattering after the history's maximum age, when the lost summary would have
+	// expired anyway. Most OpenTelemetry sessions send no start event and would all be
+	// suspected, so for them it stops mattering after silentRowFor at the latest.
 	doubt := t.set.maxAgeMillis.Load()
 	if m.origin.reports && (doubt == 0 || doubt > silentRowFor.Milliseconds()) {
 		doubt = silentRowFor.Milliseconds()
@@ -115,8 +118,9 @@ func isBeginning(ev *aep.Event) bool {
 	return trigger != "resume" && trigger != "compact"
 }
 
-// clearIncomplete ends the suspicion once a summary has every position from the session's beginning
-// to its end, or to an event that has come after the loss. Call it after ev is added.
+// clearIncomplete removes the mark that a summary may lack events, once it has every position
+// from the start of the session up to its end, or up to an event that arrived after the loss.
+// Call it after ev is added.
 func (m *summary) clearIncomplete(ev *aep.Event, latest bool) {
 	if PositionOf(ev) == m.seen[0].from {
 		m.began = isBeginning(ev)

@@ -8,15 +8,17 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-// memoryIndex has the summaries in memory. Only the names of its entries are current.
+// memoryIndex is the index of the summaries in memory. Of each entry, only the session's name
+// is reliable; the rest may be out of date.
 type memoryIndex struct {
 	index
 	filled sync.Once
 }
 
-// Matching yields the summaries in memory of which the filter matches all events, in no
-// order, and some perhaps twice. It calls pause before each block. Neither that nor the loop's
-// body runs under the lock. Off the loops.
+// Matching yields the summaries in memory for which the filter matches all of the session's
+// events. They come in no particular order, and some may come twice. It calls pause before each
+// block of the index. Neither pause nor the body of the caller's range loop runs under the
+// table's lock. Do not call it on an event loop.
 func (t *Table) Matching(filter *aep.Filter, pause func()) iter.Seq[LastWrite] {
 	return func(yield func(LastWrite) bool) {
 		sets := filter.Candidates()
@@ -63,7 +65,7 @@ func (t *Table) fill(x *index) {
 	}
 }
 
-// indexLocked follows a summary's arrival in memory.
+// indexLocked adds a new or newly loaded summary to the index of memory, if there is one.
 func (t *Table) indexLocked(m *summary) {
 	if t.inMemory != nil {
 		t.inMemory.add(m.lastWrite(), m.common)

@@ -21,9 +21,10 @@ type Ownership struct {
 	Holder string        // the only publisher of an exclusive session, or ""
 }
 
-// noteOwnership keeps what the first event says besides the owner. A relay of 1.1.0 takes a
-// further field of a summary for damage, so this is a note among the common attributes: the
-// stamp's byte, then the holder (R2524).
+// noteOwnership records how the session's first event was stamped, and the holder (the only
+// publisher allowed) that it names. Release 1.1.0 would treat a new field in a stored summary
+// as damage. So both are kept as a note inside the common attributes: one byte for the stamp,
+// then the holder (R2524).
 func (m *summary) noteOwnership(first *aep.Event, stamp history.Stamp) {
 	note := string(rune(stamp))
 	if stamp == history.StampedHolder {
@@ -54,8 +55,9 @@ func OwnerSources(session string) (names [3]string) {
 	return names
 }
 
-// OwnershipAmong returns the ownership of a session, given what is known of single names. A
-// session that does not exist yet may inherit the owner of an earlier part, but no holder.
+// OwnershipAmong returns the ownership of a session. lookup returns what is known under one
+// exact name. A session ID.N that does not exist yet inherits the owner of ID.(N-1) or ID,
+// which it continues, but not their holder.
 func OwnershipAmong(session string, lookup func(name string) Ownership) Ownership {
 	if own := lookup(session); own.Exists {
 		return own
@@ -72,7 +74,8 @@ func OwnershipAmong(session string, lookup func(name string) Ownership) Ownershi
 	return Ownership{}
 }
 
-// Ownership returns that of a summary in memory, or of one that was loaded from the catalog.
+// Ownership returns who owns a session, from its summary in memory or from NoteLoadedOwner. It
+// is zero if neither knows the session.
 func (t *Table) Ownership(name string) Ownership {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -108,8 +111,9 @@ func (t *Table) OwnersToLoad(names []string, session string) []string {
 	return names
 }
 
-// NoteLoadedOwner remembers the ownership in an item of the catalog, which has no Data if there is
-// none. No event may be added between the reading and this call.
+// NoteLoadedOwner caches the ownership from a summary that was read from the catalog. it.Data
+// is nil if the catalog has no such summary, and that is cached too. No event may be added
+// between the read and this call.
 func (t *Table) NoteLoadedOwner(name string, it history.Item) {
 	var found Ownership
 	if s, err := decode(name, it.Data); err == nil {
@@ -143,9 +147,11 @@ func (t *Table) LoadedOwnerBytes() int64 {
 	return t.loadedBytes
 }
 
-// UnloadOwners has owners looked up in the catalog again. It keeps those on which an admission
-// may still rely, since their sessions would pass for new ones. That a session does not exist
-// is safe to forget, once its request has had time to go on.
+// UnloadOwners frees the cached owners, so that they are looked up in the catalog again. It
+// keeps an entry that a request in progress may still rely on: without it, an existing session
+// would look new, and anybody could publish to it. Such entries stay for a minute after their
+// last use. One that says that a session does not exist is safe to drop, and stays only for a
+// second, to let its request go on.
 func (t *Table) UnloadOwners(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -159,8 +165,9 @@ func (t *Table) UnloadOwners(now time.Time) {
 	}
 }
 
-// isFromNonOwnerLocked reports whether an event was admitted for somebody other than the owner or
-// the holder whom the log had given its session by then (R1712, R2522).
+// isFromNonOwnerLocked reports whether an event comes from somebody other than its session's
+// owner, or other than the holder of an exclusive session. Such an event can be admitted if it
+// races with the session's first event, which decides both (R1712, R2522).
 func (t *Table) isFromNonOwnerLocked(ev *aep.Event, stamp history.Stamp) bool {
 	ownership := OwnershipAmong(ev.Session(), t.ownershipLocked)
 	if ownership.Owner != "" && ownership.Owner != ev.Owner() {
@@ -171,7 +178,7 @@ func (t *Table) isFromNonOwnerLocked(ev *aep.Event, stamp history.Stamp) bool {
 	return knowsHolders && ownership.Holder != ev.Holder()
 }
 
-// own makes a session its owner's, unless that is "".
+// own makes owner both the session's owner and its person, unless owner is "".
 func (f *facts) own(owner string) {
 	if owner != "" {
 		f.owner = strings.Clone(owner)

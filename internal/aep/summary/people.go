@@ -15,9 +15,10 @@ const (
 	// MaxPeople bounds the people who are told apart in a fleet. The sessions of further
 	// ones count as those without a person.
 	MaxPeople = 10_000
-	// ModestBytes is how much of summaries a person can have without being the one who has
-	// most. Among many people with a few sessions each, the largest is no runaway, and has
-	// probably just asked a question, of which a summary keeps up to 64 KiB.
+	// ModestBytes is the size up to which people count as equal when summaries must be evicted.
+	// If many people have a few sessions each, the one with the most bytes is not misbehaving.
+	// That person has probably just been asked a question, of which a summary keeps up to 64
+	// KiB.
 	ModestBytes = 128 << 10
 	// personBytes includes a person's share of the map and the heap.
 	personBytes = int64(unsafe.Sizeof(person{})) + 56
@@ -77,8 +78,9 @@ func (ps people) oldest() *summary {
 	return m
 }
 
-// assignLocked gives m, which is in no list, to the person whom it names. It returns by
-// how many bytes the people have grown. The caller lists m and then resizes it.
+// assignLocked files m under the person whom its events name, and creates that person if
+// needed. It returns by how many bytes the table's people have grown. m must be in no list; the
+// caller then adds it to one, and calls resizeLocked.
 func (t *Table) assignLocked(m *summary) (growth int64) {
 	if m.holder != nil && m.holder.name == m.person {
 		return 0
@@ -116,7 +118,8 @@ func (t *Table) unassignLocked(m *summary) (freed int64) {
 	return personBytes
 }
 
-// rankLocked must follow a change to a person's bytes or lists, before another's change.
+// rankLocked restores a person's place in the eviction heap. Call it after each change to that
+// person's bytes or lists, and before any other person changes.
 func (t *Table) rankLocked(p *person) {
 	if len(t.people) > 1 {
 		heap.Fix(&t.people, p.index)
@@ -136,7 +139,7 @@ func (t *Table) PersonOf(name string, filter *aep.Filter) string {
 // Holding is how much somebody has, and how much of that cannot be taken away.
 type Holding struct{ Amount, Fixed int64 }
 
-// Above returns how much h loses if it is cut down to a level.
+// Above returns how much h loses if it is reduced to a level. It never loses its Fixed part.
 func (h Holding) Above(level int64) int64 { return max(h.Amount-max(level, h.Fixed), 0) }
 
 // Holdings has the holdings of fleets, or of a fleet's people, by name.
@@ -166,8 +169,8 @@ func (hs Holdings) Sum() (sum Holding) {
 	return sum
 }
 
-// Level returns the highest level to which the largest holdings can be cut down so that
-// they lose excess together, or 0 if they cannot lose so much.
+// Level returns the highest cap such that reducing every larger holding to it frees at least
+// excess in total. It returns 0 if that much cannot be freed.
 func (hs Holdings) Level(excess int64) int64 {
 	if excess <= 0 {
 		return math.MaxInt64

@@ -8,8 +8,8 @@ const PrefetchRecords = 64
 // Prefetch speeds up the adding of these records, which should follow at once. It changes nothing.
 //
 // With thousands of sessions, a summary has left the processor's cache before its next event
-// comes. Add would wait for one part of it after another. In these loops no read depends on the
-// one before, so the processor waits for many together.
+// comes, and Add would suffer one cache miss after another. Prefetch reads the same memory in
+// loops whose reads do not depend on each other, so the processor overlaps the misses.
 func (t *Table) Prefetch(records []history.Record) {
 	records = records[:min(len(records), PrefetchRecords)]
 	found := make([]*summary, 0, PrefetchRecords)

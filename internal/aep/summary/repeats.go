@@ -14,19 +14,20 @@ import (
 // nothing in an event proves who sent it. So the text that came first stays, whatever
 // the positions say, and the row tells readers what has happened since.
 
-// note is something that has happened to an open question. Its boundary keeps its notes
-// at the start of name, before the wording of a text that is too large to keep. Version
-// 1.1.0 stores that field and does not use it, but takes a new one for damage (R2503).
+// note is a one-character flag for something that has happened to an open question. The flags
+// are kept at the start of boundary.name, before the wording (a digest) of a question that is
+// too large to keep. Release 1.1.0 stores that field without using it, whereas it would treat a
+// new field as damage (R2503).
 type note string
 
 const (
-	conflict note = "!" // another text has come under its id (R2500)
-	renamed  note = "~" // its session has changed a name (R2502)
+	conflict note = "!" // a different text has arrived with the same id (R2500)
+	renamed  note = "~" // the session's project, person, title or label has changed (R2502)
 )
 
 func (m *boundary) has(n note) bool { return strings.Contains(m.name, string(n)) }
 
-// note changes the boundary's size, so its work must be measured again.
+// note sets a flag on an open question. That changes its size, so call work.measure afterwards.
 func (m *boundary) note(n note) {
 	if !m.has(n) {
 		m.name = string(n) + m.name
@@ -55,9 +56,10 @@ func (w *work) ask(ev *aep.Event, m boundary) {
 	w.measure()
 }
 
-// takeRepeat reports whether a question's id is open already, and if so takes the
-// event. The boundary keeps its position and its run, so what the asker sends to close the
-// question still closes it. w may be nil.
+// takeRepeat handles a question whose id is already open, and reports whether ev is one. A
+// different text is flagged as a conflict, and the first text stays. The open question keeps
+// its original position and run, so the event with which the original asker closes it still
+// works. w may be nil.
 func (w *work) takeRepeat(ev *aep.Event) bool {
 	first := w.question(questionKey(ev.ID()))
 	switch {
@@ -96,9 +98,10 @@ func (m *boundary) asksAs(ev *aep.Event) bool {
 	return bytes.Equal(first, ev.Text()) || aep.WordingOf(first) == aep.WordingOfRepeat(ev.Text(), first)
 }
 
-// yieldsTo reports whether an event with the question's wording gives it a later way of
-// answering (R2501). The owner is no part of a wording, because the relay may write another
-// one into a resend, but readers show it.
+// yieldsTo reports whether ev, which has the same wording as the open question, should replace
+// the kept event because it is later and offers a different way to answer (R2501). The owners
+// must be equal too. Readers show the owner, but the wording leaves it out, because the relay
+// may write a different owner into a resend.
 func (m *boundary) yieldsTo(ev *aep.Event) bool {
 	if !m.hasData() || isLarge(ev) || m.event.Owner() != ev.Owner() {
 		return false
@@ -106,8 +109,9 @@ func (m *boundary) yieldsTo(ev *aep.Event) bool {
 	return m.isAskedBefore(ev) && !m.event.SameData(ev)
 }
 
-// isLargeRestart is yieldsTo for a question whose text is not kept. Readers fetch that from
-// the buffer, which has a repeat only if its source is new.
+// isLargeRestart is like yieldsTo, for a question that was too large to keep whole. Readers
+// fetch its text from the session's buffer, which stores a repeated question only if it comes
+// from a new source. So only such a repeat replaces the kept event.
 func (m *boundary) isLargeRestart(ev *aep.Event) bool {
 	if m.event == nil || m.wording() == "" || m.event.Owner() != ev.Owner() {
 		return false
@@ -115,7 +119,9 @@ func (m *boundary) isLargeRestart(ev *aep.Event) bool {
 	return m.isAskedBefore(ev) && m.event.Source() != ev.Source()
 }
 
-// replaceLarge keeps the notes. The stored wording must be that of the kept event's source.
+// replaceLarge replaces a large open question with a repeat from a new source, and keeps its
+// flags. It computes the wording again, because the stored wording must be that of the kept
+// event's source.
 func (m *boundary) replaceLarge(ev *aep.Event) {
 	if kept := keptQuestion(ev); kept != nil && kept != ev {
 		m.event = kept
@@ -135,7 +141,8 @@ func isLarge(question *aep.Event) bool { return len(question.Text()) > maxQuesti
 // names returns the facts that a reader may show with a question that lacks its own.
 func (f *facts) names() [4]string { return [...]string{f.project, f.person, f.title, f.label} }
 
-// learnNames is learn, and notes a change of names on the open questions.
+// learnNames calls learn. If that changes the session's project, person, title or label, it
+// flags each open question as renamed.
 func (st *sessionState) learnNames(ev *aep.Event, latest bool) {
 	open := st.questions()
 	if len(open) == 0 {

@@ -7,24 +7,27 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Origin says who numbers a session's events: its agent, or the relay, for a session
-// that only reports through OpenTelemetry (R1240). Its methods name all that follows
-// from that outside this package.
+// Origin says where a session's events come from. Usually an agent publishes and numbers them.
+// A session that "only reports" is made from OpenTelemetry exports instead: the relay numbers
+// its events, and it takes no commands (R1240). The methods name each difference that matters
+// outside this package.
 type Origin struct{ reports bool }
 
 func OriginOf(session string) Origin { return Origin{aep.OnlyReports(session)} }
 
-// SkipsSeq reports whether seq is a clock, so that a skip is no loss, and no agent resends.
+// SkipsSeq reports whether the session's seq comes from the relay's clock. A gap between two
+// numbers then means no loss, and there is no agent to ask for a resend.
 func (o Origin) SkipsSeq() bool { return o.reports }
 
-// CountsByID reports whether an event's id tells a resend, and not its position (R1242).
+// CountsByID reports whether a resend is recognized by the event's id instead of its position
+// (R1242).
 func (o Origin) CountsByID() bool { return o.reports }
 
-// TakesCommands reports whether a claim on the session can be steered.
+// TakesCommands reports whether commands can be sent to an agent that claims the session.
 func (o Origin) TakesCommands() bool { return !o.reports }
 
 const (
-	// reportsFor is how long such a session counts as heard from. It has no
+	// reportsFor is how long an OpenTelemetry session counts as alive after an event. It has no
 	// heartbeat, and never says that it has ended (R1244).
 	reportsFor = 10 * time.Minute
 	// spanSlack is how far a span may seem to outlast its parent. Some exporters read
@@ -32,9 +35,10 @@ const (
 	spanSlack = 100 * time.Millisecond
 )
 
-// occurrenceOf orders a session's events for its activity. Spans are numbered when
-// they end, so in a session that only reports the time in microseconds takes the
-// epoch's place (R1243).
+// occurrenceOf returns the key by which a session's activity orders an event. Normally that is
+// the event's position. OpenTelemetry spans are numbered when they end, which is not the order
+// in which things happened. So for those sessions, the event's time in microseconds replaces
+// the epoch (R1243).
 func (a *activity) occurrenceOf(ev *aep.Event) stream.Sequence {
 	at := PositionOf(ev)
 	if !a.origin.reports {
@@ -47,15 +51,17 @@ func (a *activity) occurrenceOf(ev *aep.Event) stream.Sequence {
 	return at
 }
 
-// worksOn reports whether a session that only reports has an event after its last
-// run. That belongs to a run whose span has not come yet. a.work is not nil.
+// worksOn reports whether an OpenTelemetry session has an event after the end of its last run.
+// Such an event belongs to a run that is still going, whose span is exported only when it ends.
+// a.work must not be nil.
 func (a *activity) worksOn() bool {
 	return a.origin.reports && a.latest.Epoch-a.work.runEnded.Epoch > spanSlack.Microseconds()
 }
 
-// seeReport is see for a session that only reports, which has one range. Two nodes may
-// give two records the same position, so known, which goes by id, tells a resend
-// (R1242).
+// seeReport counts an event of an OpenTelemetry session, as see does for other sessions, and
+// reports whether it is a resend. Two nodes may give different events the same position, so
+// positions cannot show that. known does: it says that the event's id was seen before (R1242).
+// m.seen has a single range, from the lowest position to the highest.
 func (m *summary) seeReport(at stream.Sequence, known bool) (seen bool) {
 	if len(m.seen) == 0 {
 		m.seen, known = []seenRange{{at, at}}, false // its id may have outlasted a summary
@@ -70,7 +76,7 @@ func (m *summary) seeReport(at stream.Sequence, known bool) (seen bool) {
 	return known
 }
 
-// lapsed reports whether a session only reports, and has been silent for too long.
+// hasFallenSilent reports whether an OpenTelemetry session has had no event for reportsFor.
 func (m *summary) hasFallenSilent(now int64) bool {
 	return now-m.millis >= reportsFor.Milliseconds() && m.origin.reports
 }
@@ -106,8 +112,9 @@ func (m *summary) contentAt(now int64) content {
 	return c
 }
 
-// BeganBefore reports whether a session only reports, and has had an event below a
-// position. Its seq cannot show that (R1241). The condition of Description applies.
+// BeganBefore reports whether an OpenTelemetry session has had an event below a position. Its
+// seq comes from a clock, so a reader cannot tell that from the numbers (R1241). It reports
+// false for other sessions, and unless the filter matches all of the session's events.
 func (t *Table) BeganBefore(name string, filter *aep.Filter, at stream.Sequence) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,9 +9,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// A program that is killed cannot withdraw its question. Its next run starts the session in
-// a higher epoch, which supersedes the question unless that run repeats it (R3320).
-// work.reruns has the positions of both: each source's latest start, and each such repeat.
+// A program that is killed cannot withdraw its open question. When it runs again, it starts the
+// session in a higher epoch. That supersedes the question, unless the new run asks it again
+// (R3320). work.reruns has the positions that decide this: each source's latest start, and each
+// question's latest repeat.
 
 const (
 	maxReruns = 32
@@ -24,8 +25,9 @@ func startKey(source string) uint64 { return xxhash.Sum64String(source) + 1 }
 
 func repeatKey(question uint64) uint64 { return question + 2 }
 
-// noteStart takes a session.started before it changes a.latest. Most starts follow nothing, or an
-// end, and need no memory.
+// noteStart records a session.started that may supersede open questions. Call it before
+// a.latest is updated. Most starts are a session's first event or follow its end; those can
+// supersede nothing, and are not recorded.
 func (a *activity) noteStart(ev *aep.Event) {
 	if ev.Epoch() > 0 && a.latest != a.endedAt && a.origin.TakesCommands() {
 		a.begin().noteRerun(startKey(ev.Source()), ev)
@@ -39,7 +41,7 @@ func (w *work) noteRerun(key uint64, ev *aep.Event) {
 	w.reruns, _ = putBoundary(w.reruns, boundary{at: PositionOf(ev), key: key, name: rerunName}, maxReruns)
 }
 
-// dropUnusedReruns keeps those that concern an open question.
+// dropUnusedReruns removes the recorded starts and repeats that concern no open question.
 func (w *work) dropUnusedReruns() {
 	used := map[uint64]bool{}
 	for _, q := range w.questions {
@@ -61,7 +63,8 @@ func (w *work) rerunEpoch(key uint64) int64 {
 	return 0
 }
 
-// isSuperseded reports whether an open question awaits a command for a program that has started again.
+// isSuperseded reports whether an open question can no longer be answered: it awaits a command,
+// but the program that asked has started again and has not repeated it.
 func (w *work) isSuperseded(q boundary) bool {
 	if len(w.reruns) == 0 || q.event == nil {
 		return false
@@ -70,8 +73,9 @@ func (w *work) isSuperseded(q boundary) bool {
 	return asked < w.rerunEpoch(startKey(q.event.Source())) && q.event.AnswersByControl()
 }
 
-// describeClosings stores the reruns before the closings. To an earlier version they are
-// closings that close nothing (SUMMARY-6).
+// describeClosings reads or writes the reruns and the closings as one list, because the stored
+// format cannot gain a field. An earlier release takes the reruns for closings that match no
+// question or run (SUMMARY-6).
 func (w *work) describeClosings(c *fields.Codec) {
 	both := slices.Concat(w.reruns, w.closings)
 	fields.List(c, &both, describeBoundary)

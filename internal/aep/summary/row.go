@@ -98,13 +98,15 @@ func (t *Table) Row(name string) (_ Row, ok bool) {
 	return Row{m.name, t.fleet, m.common, t.isClaimedLocked(m), c}, true
 }
 
-// RowNames lists the sessions with a row: those with a question, then the others, then
-// the ended ones, each by turns of the people, and a person's claimed ones first.
+// RowNames lists the sessions that have a row: first those with an open question, then the
+// other open ones, then the ended ones. Within each group the fleet's people take turns, and
+// each person's claimed sessions come first.
 func (t *Table) RowNames() []string { return t.sweep(time.Now().UnixMilli(), true) }
 
 // The following methods append members, each after a comma.
 
-// appendPresence appends what does not follow from the session's events alone.
+// appendPresence appends the members that depend on time, claims or losses, and not on the
+// session's events alone.
 func (c *content) appendPresence(b []byte, ceiling aep.Ceiling) []byte {
 	b = time.Unix(c.since, 0).UTC().AppendFormat(append(b, `,"since":"`...), time.RFC3339)
 	b = strconv.AppendBool(append(b, `","heard":`...), c.heard)
@@ -114,7 +116,9 @@ func (c *content) appendPresence(b []byte, ceiling aep.Ceiling) []byte {
 	return c.stale.appendMembers(appendFlag(b, "incomplete", c.incomplete), ceiling)
 }
 
-// appendDetails leaves out what the ceiling would remove from the events (R1107).
+// appendDetails appends the session's names, run and usage. It leaves out whatever comes from
+// data that the reader's ceiling (its highest capture level) would remove from the events
+// (R1107).
 func (c *content) appendDetails(b []byte, ceiling aep.Ceiling) []byte {
 	b = appendText(appendText(appendText(b, "project", c.project), "host", c.host), "person", c.person)
 	b = appendText(b, "owner", c.owner)
@@ -163,7 +167,8 @@ func appendFlag(b []byte, name string, set bool) []byte {
 	return append(append(append(b, `,"`...), name...), `":true`...)
 }
 
-// SetClaim completes what a summary says.
+// SetClaim adds what the summary does not know: the sockets that claim the session. A connected
+// agent counts as alive, and only its superseded questions stay stale.
 func (c *content) SetClaim(cl Claim) {
 	c.Claim = cl
 	if cl.Connected {

@@ -14,12 +14,14 @@ const (
 	// For the demo's sessions they take about 1.7 % and 4.4 %.
 	summaryShare    = 16
 	minSummaryBytes = 8 << 20
-	// MinShareBytes is the least that a fleet's share can be; but see [Table.TrimTo].
+	// MinShareBytes is the smallest share of the summaries' memory that a fleet gets.
+	// [Table.TrimTo] may still reduce a table below it.
 	MinShareBytes = 256 << 10
 )
 
-// Set is all fleets' tables and the memory that they share. A fleet may use what
-// the others leave, and is sure of an equal share (R845). Any goroutine.
+// Set holds the tables of all fleets, and the memory budget that they share. A fleet may use
+// whatever the others leave free, and is guaranteed an equal share (R845). Any goroutine may
+// use it.
 type Set struct {
 	urgent chan struct{} // holds one signal: a question has opened or closed
 	plan   memory.Plan   // set before use
@@ -41,9 +43,9 @@ func NewSet() *Set {
 	return s
 }
 
-// NewTable adds a fleet's table. fleet is the name that its rows show, or "" for none.
-// forgot is told when open questions do not fit into the fleet's share. One goroutine
-// at a time.
+// NewTable adds a fleet's table. fleet is the name that its rows show, or "" for none. forgot
+// is called when summaries with open questions are evicted because the fleet is over its share
+// of memory. One goroutine at a time.
 func (s *Set) NewTable(fleet string, forgot func(shareBytes int64)) *Table {
 	t := &Table{set: s, fleet: fleet, forgot: forgot, byName: map[string]*summary{}, emitters: map[string]*emitter{}}
 	t.byPerson = map[string]*person{}
@@ -71,8 +73,8 @@ func (s *Set) Begin(keeping Keeping, maxAge time.Duration) {
 
 func (s *Set) keeping() Keeping { return Keeping(s.keeps.Load()) }
 
-// Scratch returns a table outside t's budget, into which to load some of its cataloged
-// summaries in order to read them.
+// Scratch returns an empty temporary table, into which summaries from the catalog can be loaded
+// for reading. It knows t's losses, and does not count against t's memory budget.
 func (t *Table) Scratch() *Table {
 	set := NewSet()
 	set.loss.Store(new(t.latestLoss()))

@@ -62,9 +62,9 @@ func (t *Table) staleLocked(m *summary, now int64) (stale staleQuestions, nextEx
 	return stale, nextExpiry
 }
 
-// allStaleFrom returns when the last of a session's open questions turns stale, provided
-// that nobody claims the session or hears its agent. Every sweep asks, so the result is
-// kept until the next write.
+// allStaleFrom returns when the last of a session's open questions turns stale, assuming that
+// the session is not claimed and its agent is not heard from. Every sweep of the rows needs
+// this, so the result is cached until the session's next event.
 func (m *summary) allStaleFrom() int64 {
 	if m.staleMillis == 0 {
 		m.staleMillis = longAgo
@@ -75,8 +75,9 @@ func (m *summary) allStaleFrom() int64 {
 	return m.staleMillis
 }
 
-// staleFrom returns when a question of an unclaimed session turns stale. question is nil
-// if it was too large to keep. isGone says that no command can reach an agent that takes them.
+// staleFrom returns when a question of an unclaimed session turns stale, in Unix milliseconds.
+// question is nil if it was too large to keep. isGone says that the agent normally takes
+// commands but is no longer heard from, so an answer that is sent as a command cannot reach it.
 func staleFrom(question *aep.Event, isGone bool) int64 {
 	switch {
 	case question == nil:
@@ -99,7 +100,9 @@ func expiryOf(question *aep.Event) int64 {
 	return at.UnixMilli()
 }
 
-// appendMembers appends nothing at a ceiling that hides what the mark follows from.
+// appendMembers appends the JSON members that list the stale questions. It appends nothing at
+// the capture level none, because staleness follows from event data that such a reader may not
+// see.
 func (s staleQuestions) appendMembers(b []byte, ceiling aep.Ceiling) []byte {
 	if s.all.count == 0 || ceiling == aep.CeilingAt(aep.LevelNone) {
 		return b

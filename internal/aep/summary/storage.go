@@ -8,10 +8,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// This file keeps a table in step with its checkpoint. It makes and takes items; the
-// caller stores them.
+// This file converts between a table and the items of a checkpoint. The caller reads and stores
+// the items.
 
-// maxSpilledBytes bounds the summaries that have left memory before they were saved.
+// maxSpilledBytes bounds the spilled summaries: those that were evicted from their table before
+// they were saved, and wait in encoded form for the next save.
 const maxSpilledBytes = 64 << 20
 
 // Keeping says what becomes of summaries. The zero value keeps them only in memory.
@@ -40,8 +41,8 @@ func RowsOfClass(class uint8) int {
 	return maxRows
 }
 
-// MayHaveRow reports whether a stored summary, or an older one of its class, may be young
-// enough for a row. now is in Unix milliseconds.
+// MayHaveRow reports whether a stored summary is recent enough that it may have a row. If not,
+// no older summary of its class has one either. now is in Unix milliseconds.
 func MayHaveRow(it history.Item, now int64) bool {
 	if it.Class == ClassEnded {
 		return now-it.Millis < endedRowFor.Milliseconds()
@@ -68,7 +69,8 @@ func (t *Table) changedLocked(m *summary) {
 	}
 }
 
-// setUnsavedLocked notes what to save for a session: an item, or with nil its summary.
+// setUnsavedLocked records what the next save must write for a session: the given item, or the
+// summary in memory if it is nil.
 func (t *Table) setUnsavedLocked(name string, it *history.Item) {
 	t.dropUnsavedLocked(name)
 	t.unsaved[name] = it
@@ -97,14 +99,18 @@ func (t *Table) eraseLocked(name string) {
 	}
 }
 
-// forgetLocked erases a summary that is still wanted.
+// forgetLocked erases a summary although its session was neither deleted nor expired. It
+// records when the summary was last written, so that later summaries can be marked as
+// incomplete.
 func (t *Table) forgetLocked(name string, written Place, millis int64) {
 	t.forgottenBatch = max(t.forgottenBatch, written.Batch)
 	t.forgottenMillis = max(t.forgottenMillis, millis)
 	t.eraseLocked(name)
 }
 
-// evictLocked makes room in memory. Without a catalog, the summary is lost.
+// evictLocked removes a summary from memory to make room. With a catalog it can be loaded
+// again, unless it is unsaved and too many others already wait for a save. Otherwise it is
+// lost.
 func (t *Table) evictLocked(m *summary) {
 	if t.set.keeping() != InCatalog || (m.unsaved && t.set.spilled.Load() > t.set.plan.Fit(maxSpilledBytes)) {
 		t.forgetLocked(m.name, m.written, m.millis)
@@ -119,8 +125,9 @@ func (t *Table) evictLocked(m *summary) {
 	t.removeLocked(m)
 }
 
-// NeedsSave reports whether a save would free much memory. Summaries that have left it unsaved
-// can be larger than their events, and would otherwise stay for minutes on an idle relay.
+// NeedsSave reports whether a save would free much memory, because many evicted summaries wait
+// for one. They can be larger than their events, so on an idle relay the log would not grow
+// enough to cause a save, and they would stay for minutes.
 func (s *Set) NeedsSave() bool { return s.spilled.Load() > s.plan.Fit(maxSpilledBytes)/16 }
 
 // Unsaved returns the sessions whose items have changed since they were saved, or all.
@@ -189,8 +196,10 @@ func (t *Table) LoadAll(items []history.Item) error {
 	return nil
 }
 
-// Salvage is LoadAll for items that are no longer stored. It leaves out the damaged ones.
-// The log begins with the batch first; the ids of earlier events are lost (R1227).
+// Salvage loads the intact summaries of a checkpoint that is being replaced, and marks them as
+// unsaved. first is the log's oldest batch. The ids of earlier events are lost, so an
+// OpenTelemetry session that began before it can no longer recognize all resends, and is marked
+// as incomplete (R1227).
 func (t *Table) Salvage(items []history.Item, first uint64) {
 	var list []stored
 	for _, it := range items {
@@ -255,8 +264,9 @@ func (t *Table) HasCataloged() bool {
 	return t.cataloged
 }
 
-// Locate says where a summary is that is not in memory: in an item that is not saved yet,
-// or perhaps in the catalog. If neither, the table has it or there is none.
+// Locate says where to find a summary that is not in memory. It returns the item if the summary
+// was evicted and is not saved yet, or cataloged if it may be in the catalog. If it returns
+// neither, the summary is in memory or does not exist.
 func (t *Table) Locate(name string) (unsaved *history.Item, cataloged bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

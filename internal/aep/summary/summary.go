@@ -48,9 +48,9 @@ type summary struct {
 	began    bool  // its lowest position is the session's beginning
 	suspect  bool  // see Table.isIncomplete
 	claim    claimState
-	inWindow bool // see rowWalk
+	inWindow bool // its list's sweep has reached it, so it may have a row; see rowWalk
 	moved    bool // a claim has put it ahead of summaries that may have been written later
-	hasPair  bool // its twin and that one's other sessions, if any, are in memory
+	hasPair  bool // the sessions that are paired with it, if any, are in memory
 	hasRow   bool
 	wasHeard bool  // at the last sweep or write
 	size     int32 // bytes() after the latest write
@@ -59,7 +59,7 @@ type summary struct {
 	releasedMillis int64 // when its last claim ended
 	expiryMillis   int64 // when a question of its latest row expires
 	staleMillis    int64 // see allStaleFrom
-	keptMillis     int64 // when a relay last found its agent there, although it is old
+	keptMillis     int64 // when a relay last found the agent of this old summary alive
 
 	Extent
 }
@@ -86,8 +86,9 @@ func (p Place) Compare(q Place) int {
 // seenRange is the positions from one to another, both included.
 type seenRange struct{ from, to stream.Sequence }
 
-// add takes an event that is stored at a place, and reports whether its position is
-// the highest. knownID matters only for a session that only reports.
+// add applies an event that is stored at a place, and reports whether the event's position is
+// the session's highest. knownID says that the event's id was seen before; it matters only for
+// an OpenTelemetry session.
 func (m *summary) add(ev *aep.Event, at Place, knownID bool) (latest bool) {
 	position := PositionOf(ev)
 	if m.events == 0 {

@@ -39,8 +39,9 @@ type Table struct {
 	forgottenBatch  uint64
 	forgottenMillis int64
 
-	// unsaved has what the next checkpoint must save: nil for a summary in memory, else the
-	// item of one that has left it.
+	// unsaved has the sessions that the next checkpoint must save. The value is nil if the
+	// summary is in memory, its encoded item if it was evicted, and an item without Data if it
+	// was erased.
 	unsaved   map[string]*history.Item
 	cataloged bool // some summaries may be only in the catalog
 	// loadedOwners has the ownerships that were read from the catalog, until their summaries change.
@@ -63,13 +64,13 @@ type Write struct {
 type Added struct {
 	IsNew bool // it is no resend
 	Began bool // it has begun a session in a fleet with owners
-	// Repeats says that it is a question with the id of an earlier one. Open is that one,
-	// if the summary has its text.
+	// Repeats says that the event is a question with the id of an earlier one. Open is the
+	// earlier question, if it is still open and the summary has its text.
 	Repeats bool
 	Open    *aep.Event
 	WasOpen bool // the earlier one is open
-	// Ended says that its position is not after its session's end, so it changes no state.
-	// That end was stored at EndedMillis or earlier.
+	// Ended says that the event's position is at or before its session's end, so the event
+	// changes no state. That end was stored at EndedMillis or earlier.
 	Ended       bool
 	EndedMillis int64
 	// Usage is its change to the totals over time, or nil.
@@ -158,15 +159,16 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	added.IsNew = m.events > events
 	if events == 0 {
 		t.indexLocked(m)
-		// The twin may have reported usage before the adapter's first event. Those totals now
-		// move to the adapter's names (R2302).
+		// The paired OpenTelemetry session may have reported usage before this first event of the
+		// adapter's session. That usage now moves to the adapter's names (R2302).
 		if moves, otel := adopt(t.byName, m); otel != nil {
 			added.Usage = &usage.Change{Moves: moves}
 			t.changedLocked(otel)
 		}
 	}
-	// With a catalog, the caller has recalled the pair before a first event, and before one
-	// with usage. Noting that spares later events a query; see MayLackPair.
+	// With a catalog, the caller loads the paired sessions before a session's first event, and
+	// before each event with usage. Remembering that they are in memory saves later events a
+	// query; see MayLackPair.
 	m.hasPair = m.hasPair || events == 0 || used != aep.Usage{}
 	if added.IsNew {
 		grown := m.count(ev, used)
@@ -205,7 +207,8 @@ func (t *Table) resizeLocked(m *summary, growth int64) bool {
 	return growth > 0
 }
 
-// shrink drops summaries of whoever has most while the table is over its share.
+// shrink evicts summaries while the table is over its share and the whole set is over its
+// limit. Each time, it takes one from the person who has most.
 func (t *Table) shrink(share int64) {
 	questions := 0
 	t.mu.Lock()
@@ -235,8 +238,9 @@ func (t *Table) removeLocked(m *summary) {
 	}
 }
 
-// Delete removes a session's summary. marker is the deletion's place in the history, or
-// zero without one: a checkpoint may already have the session that began after it.
+// Delete removes a session's summary. marker is the deletion's place in the history, or zero
+// without a history. A summary that was written after the marker is kept: it came from a
+// checkpoint, and belongs to a new session of the same name.
 func (t *Table) Delete(name string, marker Place) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -265,7 +269,8 @@ func (t *Table) Clear() {
 	t.changes = changes{all: true}
 }
 
-// ExtentOf also reports whether the session has a summary.
+// ExtentOf returns where a session's events are in the history, and whether its summary is in
+// memory.
 func (t *Table) ExtentOf(name string) (x Extent, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -321,8 +326,9 @@ type LastWrite struct {
 	Millis  int64
 }
 
-// Each visits, under the lock, the summaries of which the filter matches all events.
-// It returns the batch and the time of the latest write that the table has forgotten.
+// Each calls visit, under the table's lock, for each summary for which the filter matches all
+// of the session's events. It returns the batch and the time of the latest write to any summary
+// that the table has had to forget.
 func (t *Table) Each(filter *aep.Filter, onlyWaiting bool, visit func(LastWrite)) (batch uint64, millis int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -8,8 +8,9 @@ import (
 
 const (
 	maxOpenTools = 16
-	// maxKeptCallBytes is the size up to which an open call keeps its event. Ingest
-	// then need not look for the name, which most calls end without showing.
+	// maxKeptCallBytes is the size up to which an open tool call keeps its whole event instead
+	// of the tool's name. That saves parsing the name during ingest, and most calls end before
+	// any row shows it.
 	maxKeptCallBytes = 2 << 10
 )
 

@@ -8,7 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Topic is a question or the end of a run, without its event.
+// Topic identifies something that may need a person's attention: a question, or the end of a
+// run. It does not keep the event.
 type Topic struct {
 	session  string
 	isRun    bool
@@ -25,7 +26,7 @@ func TopicOf(ev *aep.Event) Topic {
 	return Topic{session: session, isRun: true, at: PositionOf(ev)}
 }
 
-// Standing is the state of a topic that calls for a person.
+// Standing is the current state of a topic that still needs a person's attention.
 type Standing struct {
 	// Project is the session's, if the filter matches all its events and the question has
 	// not been renamed (R2502).
@@ -36,8 +37,8 @@ type Standing struct {
 	IsStale bool
 }
 
-// StandsIn reports whether a topic still calls for a person: the question is open, or the
-// run has an entry in the inbox (R2160).
+// StandsIn reports whether a topic still needs a person's attention, according to a table: the
+// question is open, or the run has an entry in the inbox (R2160).
 func (topic Topic) StandsIn(t *Table, filter *aep.Filter) (state Standing, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -10,26 +10,32 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// This file says what an event changes in the totals over time (R2301, R2302).
+// This file decides what an event changes in its fleet's totals of usage (R2301, R2302). A tool
+// may report the same work twice: through the adapter, as the sessions ID, ID.2 and so on (the
+// parts), and through OpenTelemetry, as ID.otel. The totals count it once.
 
 const (
-	// maxParts bounds the adapter's sessions that are compared with one twin.
+	// maxParts bounds the adapter's sessions that are compared with one OpenTelemetry session.
 	maxParts = 256
-	// maxMissingParts is how many of those in a row may be deleted or too old.
+	// maxMissingParts is how many consecutive parts may be missing, because they were deleted or
+	// have expired, before the search for more parts stops.
 	maxMissingParts = 8
-	// maxUnpaired bounds the totals that a twin remembers for an adapter that is late.
+	// maxUnpaired bounds the entries of usage that an OpenTelemetry session remembers, so that
+	// they can be moved to the adapter's names if the adapter's session appears later.
 	maxUnpaired = 16
 )
 
-// LoadPair names a session, and those with which it may share its totals. recall brings
-// a summary into memory, and reports whether there is one. isStored reports whether the
-// catalog may have a name from one on and before another.
+// LoadPair calls load for a session, and for each session that may report the same usage: the
+// OpenTelemetry session ID.otel and the adapter's ID, ID.2 and so on. load must bring a summary
+// into memory, and report whether it exists. isStored must report whether the catalog may have
+// a session with from <= name < before.
 func (t *Table) LoadPair(session string, load func(name string) (exists bool), isStored func(from, before string) bool) {
 	exists := load(session)
 	base, reports := pairing.CutOTelSuffix(session)
 	if reports {
-		// Most have no other half, so a new one asks the catalog only once. ID itself may be
-		// gone, so that question covers each ID.N: a colon follows the digits.
+		// Most OpenTelemetry sessions have no adapter's session, so a new one makes a single
+		// range query instead of looking up each part. ID itself may be gone, so the range also
+		// covers each ID.N: ":" sorts right after the digits.
 		exists = exists || t.holdsPart(base) || isStored(base, base+".:")
 	} else {
 		base, _, exists = pairing.Find(session, func(id string) bool { return load(pairing.OTelSession(id)) })
@@ -51,8 +57,9 @@ func (t *Table) holdsPart(base string) (found bool) {
 	return found
 }
 
-// MayLackPair reports whether [Table.LoadPair] must precede an event: if its session is not in
-// memory, or if it has usage and a half of its pair may have left.
+// MayLackPair reports whether [Table.LoadPair] must be called before an event is added. It must
+// if some summaries are only in the catalog, and either the event's session is not in memory,
+// or the event has usage and a session that is paired with it may have been evicted.
 func (t *Table) MayLackPair(ev *aep.Event) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -73,7 +80,8 @@ func eachPart(base string, visit func(name string) (exists bool)) {
 	}
 }
 
-// pair is a session that only reports, and the adapter's sessions for the same work (R1246).
+// pair is an OpenTelemetry session and the adapter's sessions for the same work (R1246). These
+// are its two halves.
 type pair struct {
 	otel  *summary
 	parts []*summary // the latest last; empty unless both halves exist
@@ -97,25 +105,29 @@ func pairOf(all map[string]*summary, m *summary) (p pair) {
 		}
 		return part != nil
 	})
-	if !reports && !slices.Contains(p.parts, m) { // it lies beyond those
+	if !reports && !slices.Contains(p.parts, m) { // the search of eachPart stopped before m
 		p.parts = append(p.parts, m)
 	}
 	return p
 }
 
-// split notes that one of the pair leaves memory.
+// split records that one of the pair's sessions is being evicted, so that the pair is loaded
+// again before its next event with usage.
 func (p pair) split() {
 	for _, part := range p.parts {
 		part.hasPair, p.otel.hasPair = false, false
 	}
 }
 
-// joins reports whether a session, which may be nil, may share this twin's totals (R1747).
+// joins reports whether an adapter's session may be paired with m, an OpenTelemetry session. If
+// m has an owner, both must have the same one (R1747). part may be nil.
 func (m *summary) joins(part *summary) bool {
 	return part != nil && (m.owner == "" || m.owner == part.owner)
 }
 
-// beyond returns the part of m's growth that the pair's other half has not counted.
+// beyond returns the part of m's new usage that the other half of the pair has not reported
+// already. For each amount, the totals so count the larger of the two halves instead of their
+// sum.
 func (p pair) beyond(m *summary, grown growth) growth {
 	var own, other amounts
 	for _, part := range p.parts {
@@ -141,7 +153,10 @@ func (p pair) beyond(m *summary, grown growth) growth {
 // hasCost reports whether the session has a cost in any currency.
 func (m *summary) hasCost() bool { return m.ledger != nil && m.ledger.amounts[2] > 0 }
 
-// spend returns the change of an event by which m's usage has grown.
+// spend returns what an event adds to the totals, given that it has increased m's usage by
+// grown. If m is part of a pair, it leaves out what the other half has reported, and uses the
+// adapter's names. An OpenTelemetry session without an adapter's session remembers the entry,
+// to move it later.
 func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day usage.Day) usage.Entry {
 	p, named := pairOf(all, m), m
 	if len(p.parts) > 0 {
@@ -165,7 +180,7 @@ func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day
 
 // modelOf returns the model that an event names, or "".
 func modelOf(ev *aep.Event) string {
-	if !bytes.Contains(ev.Text(), []byte(".model")) { // searching is much faster than the walks
+	if !bytes.Contains(ev.Text(), []byte(".model")) { // a byte search is much faster than the two JSON lookups
 		return ""
 	}
 	if model := ev.DataString("gen_ai.request.model"); model != "" {
@@ -220,9 +235,11 @@ func (l *ledger) noteUnpaired(e usage.Entry) {
 	}
 }
 
-// adopt returns the moves that put under a new session's names what its twin has counted
-// so far, and that twin. Only a session's first event may do this: a replay then does it
-// exactly where the totals lack it.
+// adopt handles the first event of an adapter's session m. If its paired OpenTelemetry session
+// has already counted usage under its own names, adopt returns the moves that reassign that
+// usage to m's names, and the OpenTelemetry session, which it has changed. Only the first event
+// may do this, so that a replay of the log makes the moves at the same event, and the totals
+// can tell whether they have them.
 func adopt(all map[string]*summary, m *summary) (moves []usage.Move, otel *summary) {
 	if m.origin.reports {
 		return nil, nil
@@ -238,7 +255,8 @@ func adopt(all map[string]*summary, m *summary) (moves []usage.Move, otel *summa
 	return moves, p.otel
 }
 
-// OTelSessionsOf returns the names that the twin of an adapter's session can have.
+// OTelSessionsOf returns the names that the OpenTelemetry session paired with an adapter's
+// session can have. For ID.2 those are ID.2.otel and ID.otel.
 func OTelSessionsOf(session string) []string {
 	if aep.OnlyReports(session) {
 		return nil
@@ -247,10 +265,11 @@ func OTelSessionsOf(session string) []string {
 	return slices.Compact([]string{pairing.OTelSession(session), pairing.OTelSession(id)})
 }
 
-// noteAdoptedLocked follows the deletion of an adapter's session. That session has adopted
-// all that its twin had counted, but the twin may not know: its item may be older than the
-// session's, or another relay may have erased the session's events before this one read them.
-// The next session would then move the same totals again.
+// noteAdoptedLocked must be called when an adapter's session is deleted. The usage that its
+// paired OpenTelemetry session had counted alone was moved to the deleted session's names, but
+// the OpenTelemetry summary may still list it as unmoved: that summary may have been saved
+// earlier, or another relay may have erased the deleted session's events before this one read
+// them. This clears the list, or the next session of that name would move the same usage again.
 func (t *Table) noteAdoptedLocked(session string, marker Place) {
 	for _, name := range OTelSessionsOf(session) {
 		otel := t.byName[name]

@@ -169,7 +169,7 @@ func TestASecondCurrencyCountsInAPair(t *testing.T) {
 
 // Covers R2302.
 func TestAPartCountsOnceAmongItsPair(t *testing.T) {
-	for _, part := range []string{"s.2", "s.20"} { // nobody looks for the second, but it finds its twin
+	for _, part := range []string{"s.2", "s.20"} { // nobody looks for the second, but it finds its OpenTelemetry session
 		r := newTotalsRig(t)
 		r.add(used("s", aep.TypeUsage, 0, 10, ""), used("s.otel", aep.TypeUsage, 0, 100, ""))
 		r.add(used(part, aep.TypeUsage, 0, 95, ""))
@@ -194,7 +194,7 @@ func TestAnOTelSessionRemembersOnlySomeTotalsForItsAdapter(t *testing.T) {
 	r.want(want)
 }
 
-// A save may end between the two halves, so that the twin's item is from before the adapter's
+// A save may end between the two halves, so that the OpenTelemetry session's item is from before the adapter's
 // first event, which the totals have. Covers R2302 and R1603.
 func TestAnOTelSessionsTotalsMoveOnceAfterAnUnfinishedSave(t *testing.T) {
 	r := newTotalsRig(t)

@@ -36,11 +36,13 @@ type spent struct {
 type ledger struct {
 	spent
 	runs []runUsage // the latest few, until the session ends
-	// unpaired is what a session that only reports has added to the totals under its own names.
+	// unpaired is what an OpenTelemetry session has added to the totals under its own names,
+	// while it had no adapter's session to pair with.
 	unpaired []usage.Entry
 }
 
-// growth is what an event has added to a ledger, or would have in its own currency.
+// growth is the usage that one event has added to a session. It includes a cost in another
+// currency than the ledger's, which the totals count although the ledger does not.
 type growth struct {
 	amounts
 	priced   int64  // the tokens that the cost covers
@@ -64,7 +66,8 @@ func usageOf(ev *aep.Event) aep.Usage {
 	return aep.Usage{}
 }
 
-// count follows add, once for each position. u is the event's usageOf.
+// count adds an event's usage u, from usageOf, to the session's ledger, and returns the
+// increase. Call it after add, and not for a resend.
 func (st *sessionState) count(ev *aep.Event, u aep.Usage) (grown growth) {
 	if u != (aep.Usage{}) {
 		if st.ledger == nil {
@@ -144,7 +147,9 @@ func (l *ledger) in(currency string) amounts {
 	return amounts{l.amounts[0], l.amounts[1]}
 }
 
-// runOf returns the entry of an event's run. Each salt has entries of its own.
+// runOf returns the entry of an event's run, or a throwaway entry if it names no run. salt
+// selects a separate entry for the same run: 0 for the session's currency, and a hash for each
+// other one.
 func (l *ledger) runOf(ev *aep.Event, salt uint64) *runUsage {
 	if key, ok := runKey(ev); ok {
 		return l.run(key ^ salt)

@@ -15,8 +15,9 @@ const (
 	failedRowFor = silentRowFor // a failure in the night is still there in the morning
 )
 
-// sweep notes the rows that time has changed, and takes away those that are too old
-// or too many. If list is set, it returns the names of the others.
+// sweep decides which sessions have a row now. It removes the rows that are too old or over the
+// limits, and notes the rows that have changed with time. If list is set, it returns the names
+// of the sessions that have a row.
 func (t *Table) sweep(now int64, list bool) (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -32,9 +33,10 @@ func (t *Table) sweep(now int64, list bool) (names []string) {
 	return s.names
 }
 
-// rowWalk goes through a person's summaries of one class from the newest on, first
-// through the claimed ones (R1641) or the failed ones. Those that it has passed are
-// their list's window.
+// rowWalk iterates over one person's summaries of one class, newest first. The class has two
+// lists: it goes through the claimed sessions (R1641), or for ended sessions the failed ones,
+// before the others. The summaries that it has passed form their list's window, and only those
+// can have a row.
 type rowWalk struct {
 	at, then *summary // in this list and in the next; either may be nil
 	skips    int      // how many more that are too old it may pass
@@ -58,7 +60,8 @@ type sweeper struct {
 	names []string
 }
 
-// deal gives one row to each walk, round after round, until there is no room (R1860).
+// deal hands out up to room rows round-robin, one to each person's walk in each round, so that
+// one person cannot take them all (R1860).
 func (s *sweeper) deal(walks []rowWalk, room int) {
 	for len(walks) > 0 {
 		left := 0
@@ -98,14 +101,14 @@ func byRightToRow(a, b *summary) int {
 	return 1
 }
 
-// seek moves w to its next summary that is young enough for a row, and reports whether
-// there is one.
+// seek moves w to its next summary that is recent enough for a row, and reports whether there
+// is one.
 func (s *sweeper) seek(w *rowWalk) bool {
 	for w.at != nil || w.then != nil {
 		switch m := w.at; {
 		case m != nil && m.isRecent(s.now):
 			return true
-		case m != nil && w.skips > 0 && (m.moved || m.waits()): // younger ones may follow
+		case m != nil && w.skips > 0 && (m.moved || m.waits()): // more recent ones may follow
 			w.skips--
 			s.pass(w)
 		default:
@@ -123,7 +126,8 @@ func (s *sweeper) pass(w *rowWalk) {
 	w.at = w.at.older
 }
 
-// shut ends a list's window before m, which may be nil.
+// shut takes m and all older summaries of its list out of the window, so that they lose their
+// rows. m may be nil.
 func (s *sweeper) shut(m *summary) {
 	for ; m != nil && m.inWindow; m = m.older {
 		m.inWindow = false
@@ -146,7 +150,7 @@ func (t *Table) refreshLocked(m *summary, now int64) {
 	}
 }
 
-// isRecent reports whether a summary is young enough for a row.
+// isRecent reports whether a summary is recent enough to have a row.
 func (m *summary) isRecent(now int64) bool {
 	switch {
 	case m.endedInFailure():

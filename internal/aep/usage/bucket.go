@@ -11,12 +11,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// This file keeps the books in step with a cluster's bucket. Every node reads the bucket
-// (Pull) before it writes to it (Push), and a write fails if another came between. So what a
-// node writes includes what the bucket had, and no node needs to be the writer.
+// This file synchronizes the totals with the bucket, a key-value store that a cluster's nodes
+// share. Every node reads the bucket (Pull) before it writes (Push), and a write fails if
+// another node has written the item in between. So a write always includes what the bucket had,
+// and the nodes need not elect a writer.
 //
-// The bucket cannot change two items at once, so a day is one item, with its outline and all
-// its pages. Each item has the kind ItemTotals, and all but the extent have their fleet.
+// The bucket cannot change two items atomically, so a day is one item, which holds both its
+// outline and all its pages. Each item has the kind ItemTotals. The keys of all but the extent
+// also name their fleet.
 //
 //	Name         Holds
 //	(none)       the extent
@@ -25,8 +27,9 @@ import (
 
 var sharedExtentKey = history.ItemKey{Kind: history.ItemTotals}
 
-// lagMillis is how long after its storing an event may still be on its way to a node. A
-// copy with a higher batch and an earlier time is from a log that has been replaced.
+// lagMillis is the longest that a stored event may take to reach a node. If a copy of a day
+// names a batch that this node has not read, but is older than this, the copy comes from a log
+// that has since been replaced, and waiting for that batch is pointless.
 const lagMillis = 60_000
 
 // Progress says how far a relay has read its log.
@@ -36,7 +39,9 @@ type Progress struct {
 	Millis int64  // when the last record was stored, or 0
 }
 
-// sharedExtent is an extent that may outlive its log.
+// sharedExtent is the extent (the range of events that the totals cover) as the bucket stores
+// it. The bucket may outlive a log, so this also names the log to which the batch number
+// belongs.
 type sharedExtent struct {
 	extent
 	boot   string
@@ -50,7 +55,7 @@ func (x *sharedExtent) describe(c *fields.Codec) {
 	fields.Number(c, &x.millis)
 }
 
-// sharedDay is a day's item.
+// sharedDay is a day's item in the bucket: both of the day's stored forms together.
 type sharedDay struct {
 	outline []byte
 	pages   [][]byte
@@ -62,18 +67,22 @@ func (d *sharedDay) describe(c *fields.Codec) {
 	fields.List(c, &d.pages, fields.Text)
 }
 
-// sharing is what the books know of the bucket as a whole.
+// sharing is what this node knows of the bucket as a whole, rather than of one fleet's items.
 type sharing struct {
-	extent    *sharedExtent // nil if it has none
+	extent *sharedExtent // nil if the bucket has none
+	// postponed has the pulled days that are ahead of this node in the log. They are merged once
+	// it has caught up.
 	postponed map[history.ItemKey]pulledItem
-	othersAct bool // another node has written since the Pull before the last
-	knowsMore bool // this node has something that the others lack, not only later events
-	// unfinished counts the Pulls in a row that brought items, but not the extent with which a Push ends.
+	othersAct bool // the latest Pull brought items, so another node is writing
+	knowsMore bool // this node has data that the other nodes lack, beyond its latest events
+	// unfinished counts the consecutive Pulls that brought items but no new extent. A Push
+	// writes the extent last, so this means that the other node's Push did not finish.
 	unfinished int
 }
 
-// maxUnfinished is the count at which a node stops relying on another that writes. That
-// one's writes probably fail in part, as in a full bucket.
+// maxUnfinished is the number of unfinished Pushes after which this node stops leaving the
+// writing to another node. Some of that node's writes are probably failing, for example because
+// the bucket is full.
 const maxUnfinished = 2
 
 // UseBucket says whether a bucket keeps the pages and receipts. If not, the checkpoint does.
@@ -92,8 +101,9 @@ func (s *NodeTotals) UseBucket(has bool) {
 	})
 }
 
-// keepPages says whether the checkpoint keeps the pages and receipts although there is a
-// bucket. Otherwise a full bucket would be worse than none (R3041).
+// keepPages sets whether the checkpoint stores the days' pages and the receipts, although there
+// is a bucket for them. It must while the bucket is full, or they would be stored nowhere
+// (R3041).
 func (s *NodeTotals) keepPages(keep bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,8 +134,10 @@ type Pulled struct {
 	Whole bool
 }
 
-// LoadBucket is Pull before the log is read back. It follows Load, and takes all copies at
-// once, since the read-back skips the events that they have. last is the log's last batch.
+// LoadBucket merges the bucket's items at the start of a recovery, after Load has merged the
+// checkpoint's. Unlike Pull, it takes even the days that are ahead of this node at once,
+// because the replay of the log skips the events that a day already has. boot identifies the
+// log, and last is its last batch.
 func (s *NodeTotals) LoadBucket(p Pulled, boot string, last uint64) (loaded Loaded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,13 +156,15 @@ func (s *NodeTotals) LoadBucket(p Pulled, boot string, last uint64) (loaded Load
 	return loaded
 }
 
-// Pull takes what the bucket knows better than the books.
+// Pull merges items that were read from the bucket into the totals in memory. read says how far
+// this node has read the log.
 func (s *NodeTotals) Pull(p Pulled, read Progress, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.through = max(s.through, read.Batch)
 	for _, it := range s.beginPullLocked(p) {
-		// Two copies can be compared only at the same place. Ours gets there in a moment.
+		// Two copies of a day can be compared only at the same place in the log. If the bucket's
+		// copy is ahead, wait for a later Pull, by which this node will have caught up.
 		if d := it.day; d != nil && d.written.Batch > s.through && now.UnixMilli()-d.written.Millis < lagMillis {
 			s.sharing.postponed[it.ItemKey] = it
 			continue
@@ -203,7 +217,9 @@ func decodePulled(it history.Item) pulledItem {
 	return pulledItem{it, dayOfShared(it.Data)}
 }
 
-// pullLocked merges one item. It takes no receipts of events after a batch.
+// pullLocked merges one item of the bucket: the extent, a page of receipts, or a day. It
+// ignores the receipts that were updated after the batch upTo. For a day, it returns the day's
+// key and whether the merged day may lack events.
 func (s *NodeTotals) pullLocked(it pulledItem, upTo uint64) (key dayKey, lacksEvents bool) {
 	if it.ItemKey == sharedExtentKey {
 		s.sharing.extent = nil
@@ -236,8 +252,9 @@ func (s *NodeTotals) pullLocked(it pulledItem, upTo uint64) (key dayKey, lacksEv
 	return dayKey{it.Fleet, date}, lacksEvents
 }
 
-// pullDayLocked merges a day's item. knowsMore says that the item is worse than what the book
-// had at the same place, or must go.
+// pullDayLocked merges the bucket's copy of a day into the fleet's totals. knowsMore reports
+// that the bucket's copy must be rewritten or removed: it has expired, is damaged, or has less
+// than this node had at the same place in the log. For lacksEvents, see mergeLocked.
 func (b *FleetTotals) pullDayLocked(date Day, it pulledItem, readUpTo uint64) (knowsMore, lacksEvents bool) {
 	if it.Data == nil { // another node has expired it, as this one is about to
 		delete(b.inBucket, date)
@@ -283,8 +300,10 @@ func dayOfShared(data []byte) *day {
 	return copies[0]
 }
 
-// compareExtentsLocked follows the merging of days. The books now have what the bucket has,
-// so its extent holds for them too, provided that it reaches past all that they had lost.
+// compareExtentsLocked updates the time since which the totals are complete, after the bucket's
+// days have been merged. This node now has all that the bucket has, so it can take over the
+// bucket's earlier start, provided that the bucket's totals reach past this node's last loss.
+// If this node's own start is the earlier one, it notes that the bucket must be written.
 func (s *NodeTotals) compareExtentsLocked(boot string) {
 	x := s.sharing.extent
 	if x == nil {
@@ -304,16 +323,17 @@ func (s *NodeTotals) compareExtentsLocked(boot string) {
 	}
 }
 
-// Push writes what the bucket lacks. It must follow a Pull or LoadBucket, whose Progress
-// read is. Unless urgent, it leaves the latest events to another node that is writing them.
+// Push writes the items that the bucket lacks. It must follow a Pull or LoadBucket, and read is
+// the Progress as of that call. Unless urgent is set, it writes nothing if another node is
+// writing successfully and this one has only the same recent events to add.
 //
-// If write returns history.ErrBehind, so does Push, and the caller should pull again. One
-// item that cannot be written does not hold up the others, except that a fleet's receipts
-// wait for its days.
+// If write returns history.ErrBehind, so does Push, and the caller should pull again. An item
+// that cannot be written does not hold up the others, except that a fleet's receipts are
+// written only after all of its days.
 func (s *NodeTotals) Push(read Progress, urgent bool, write func(history.Item) error) error {
 	err := s.push(read, urgent, write)
 	isFull := errors.Is(err, history.ErrBucketFull)
-	if err == nil || isFull { // another error says nothing about the room
+	if err == nil || isFull { // other errors do not show whether the bucket has room
 		s.keepPages(isFull)
 	}
 	return err
@@ -326,7 +346,8 @@ func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) e
 		s.mu.Unlock()
 		return nil
 	}
-	// The extent is cut first and written last, so that it never promises more than the days have.
+	// Capture the extent before the days and write it after them, so that it never claims events
+	// that the stored days lack.
 	own := sharedExtent{extent: s.extentLocked(), boot: read.Boot, millis: read.Millis}
 	stored, postponed := s.sharing.extent, maps.Clone(s.sharing.postponed)
 	fleets := maps.Clone(s.byFleet)
@@ -338,8 +359,9 @@ func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) e
 		for _, w := range b.unshared(fleet) {
 			_, isDay := ParseDay(w.key.Name)
 			if lacksDay && !isDay {
-				// A receipt no longer corrects the events that it has. A start that found
-				// one ahead of its day would count a resend among them.
+				// Never store a receipt ahead of its day. A receipt does not filter the events that
+				// it has already seen, so a node that loaded it and then replayed those events into
+				// the older day would count any resend among them.
 				break
 			}
 			if _, isAhead := postponed[w.key]; isAhead {
@@ -366,7 +388,8 @@ func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) e
 	return s.pushExtent(&own, stored, write)
 }
 
-// maxFailedWrites ends a Push: the bucket is then more likely away than an item at fault.
+// maxFailedWrites is the number of failed writes after which a Push gives up. By then it is
+// more likely that the bucket is unreachable than that single items are at fault.
 const maxFailedWrites = 3
 
 func (s *NodeTotals) pushExtent(own, stored *sharedExtent, write func(history.Item) error) error {
@@ -392,15 +415,15 @@ func (s *NodeTotals) pushExtent(own, stored *sharedExtent, write func(history.It
 	return nil
 }
 
-// update is an item that the bucket needs.
+// bucketWrite is one item that must be written to the bucket, or removed from it.
 type bucketWrite struct {
 	key               history.ItemKey
 	pack              func() []byte // returns nil if the item must go
 	noteWrittenLocked func()
 }
 
-// unshared returns the book's updates. Days come before receipts, which must not get ahead
-// of them.
+// unshared returns the writes that would bring the bucket up to date with the fleet's totals.
+// Days come first, because a stored receipt must never be newer than the stored days.
 func (b *FleetTotals) unshared(fleet string) (writes []bucketWrite) {
 	b.packPages()
 	b.mu.Lock()
@@ -439,8 +462,9 @@ func (b *FleetTotals) unshared(fleet string) (writes []bucketWrite) {
 	return writes
 }
 
-// improves reports whether a day should replace a stored copy with which it has been merged.
-// Less detail is an improvement too: it is what keeps the bucket within the budget.
+// improves reports whether a day in memory should overwrite the bucket's copy, which has
+// already been merged into it. Having given up detail counts as an improvement too, because
+// that is what keeps the bucket's size within the budget.
 func (v dayMeta) improves(stored dayMeta) bool {
 	if v.version != stored.version {
 		return v.version > stored.version

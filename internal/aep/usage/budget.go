@@ -11,8 +11,9 @@ const hourlyDays = 35
 
 // budget bounds the totals of all fleets together (R2315).
 type budget struct {
-	// extraCells counts only what hours cost: the cells beyond the first of each line. One
-	// takes about 15 bytes packed, and openCellBytes while its day is written.
+	// extraCells limits what the breakdown by hour costs: the number of cells beyond the first
+	// of each line. A cell takes about 15 bytes encoded, and openCellBytes while its day is open
+	// for writing.
 	extraCells int
 	bytes      int64
 }
@@ -22,21 +23,24 @@ var defaultBudget = budget{extraCells: 1 << 20, bytes: 256 << 20}
 // noDay is later than any real day.
 const noDay = Day(math.MaxInt32)
 
-// size is what a book takes of the budget, and where it can give some back.
+// size is how much of the memory budget one fleet's totals use, and which of their days could
+// be made smaller.
 type size struct {
 	extraCells int
 	bytes      int64
 	heapBytes  int64 // see [day.heapBytes]
 
-	// The oldest days of their kind, or noDay.
+	// The oldest day that has hours, that has extra cells, and that exceeds smallBounds; or
+	// noDay.
 	withHours      Day
 	withExtraCells Day
 	withManyLines  Day
 }
 
-// Fit folds the hours of old days, and keeps the totals within their budget. The fleet that
-// has most gives up detail, on its oldest days first; no amount leaves its sum. Fit is cheap
-// if there is nothing to fold, but may otherwise take a while: never call it on a loop.
+// Fit merges the hourly totals of old days into daily ones, and keeps all totals within their
+// memory budget. Over the budget, the largest fleet gives up detail, on its oldest days first;
+// sums stay exact. Fit is cheap if there is nothing to do, but may otherwise take a while, so
+// never call it on an event loop.
 func (s *NodeTotals) Fit(now time.Time) {
 	fleets := s.all()
 	for _, b := range fleets {
@@ -49,7 +53,8 @@ func (s *NodeTotals) Fit(now time.Time) {
 	}
 }
 
-// reduceLargest reduces one day if the books are over their budget, and reports whether it has.
+// reduceLargest takes detail from one day of the largest fleet if the totals are over their
+// budget, and reports whether it did.
 func (s *NodeTotals) reduceLargest(fleets []*FleetTotals) bool {
 	var all, mostCells, mostBytes size
 	var hasMostCells, hasMostBytes *FleetTotals
@@ -116,8 +121,8 @@ func (d *day) exceedsSmallBounds() bool {
 	return false
 }
 
-// reduce replaces a day with one of less detail. It holds the lock meanwhile only if an
-// event changes that day first.
+// reduce replaces a day with a copy that has less detail. It builds the copy without the lock.
+// Only if an event changes the day meanwhile does it build the copy again, under the lock.
 func (b *FleetTotals) reduce(date Day, to detail) {
 	b.packPages()
 	b.mu.Lock()
@@ -143,7 +148,8 @@ func (b *FleetTotals) reduce(date Day, to detail) {
 	b.changedLocked(date, less)
 }
 
-// closeEarlierDays packs the open days but the latest. A move or a wrong clock opens those.
+// closeEarlierDays encodes each open day except the latest, and frees its table. An earlier day
+// is opened when usage is moved to other names, or when a clock is wrong.
 func (b *FleetTotals) closeEarlierDays() {
 	if !b.hasEarlierOpenDay() {
 		return

@@ -8,12 +8,13 @@ const maxLateDays = 7
 
 // Change is what one event does to the totals. Its names may share the event's bytes.
 type Change struct {
-	// Moves come first. They put under other names what earlier events have spent.
+	// Moves are applied before Spent. They reassign the usage of earlier events to other names.
 	Moves []Move
 	Spent Spending // without Amounts if the event has no usage
 }
 
-// Move takes amounts from the names of its Entry, whose Day is that of their arrival.
+// Move reassigns amounts from the names in Entry to the names in To. Entry.Day is the day on
+// which the events with those amounts arrived.
 type Move struct {
 	Entry
 	To Names
@@ -25,7 +26,8 @@ type Spending struct {
 	Amounts
 	Millis int64 // the event's own time, or 0
 
-	// The other fields tell what to leave out if an earlier summary has counted it. See receipt.
+	// The other fields let the session's receipt recognize usage that was already counted,
+	// through an earlier summary that has since been lost. See [receipt].
 
 	Session  uint64 // a hash of its name; 0 if the event has no usage
 	Position stream.Sequence
@@ -34,12 +36,14 @@ type Spending struct {
 	Run        uint64  // a hash of its name, or 0
 	EndsRun    bool    // Reported is the run's total
 	Reported   Amounts // as the event says
-	// Before and After are the Version of all that the summary has counted, without this
-	// event and with it.
+	// Before and After are the [Amounts.Version] of all usage in the session's summary, before
+	// and after this event. A Before that is lower than the last After shows that the summary
+	// was lost.
 	Before, After int64
 }
 
-// posting is one change to one day, after the receipts have corrected it.
+// update is one change to one day's totals: an addition, or a move to other names. Usage that
+// the session's receipt shows to be counted has already been taken out.
 type update struct {
 	at      TimedPlace
 	date    Day // of the arrival
@@ -49,7 +53,8 @@ type update struct {
 	to      *Names // nil unless it is a move
 }
 
-// weight returns by how much the posting makes its day heavier.
+// versionIncrease returns by how much the update raises its day's version. A move adds no
+// usage, so it leaves the version as it is.
 func (p *update) versionIncrease() int64 {
 	if p.to != nil {
 		return 0
@@ -65,7 +70,9 @@ type slot struct {
 
 const anyHour = 24
 
-// slotOf places an event by its own time if that is plausible, and otherwise by its arrival (R2314).
+// slotOf returns the slot for an event's usage, from two times in Unix milliseconds. It uses
+// the event's own time, unless that is in the future or more than maxLateDays old; then it uses
+// the time of arrival (R2314).
 func slotOf(happened, arrived int64) slot {
 	if happened > arrived || happened < arrived-maxLateDays*dayMillis {
 		happened = arrived

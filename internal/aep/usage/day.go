@@ -10,33 +10,38 @@ type detail uint8
 
 const (
 	byHour       detail = iota
-	byDay               // its hours are folded into their days
-	largestLines        // and all but its largest lines into the overflow
+	byDay               // hourly totals are merged into daily ones
+	largestLines        // as byDay, and all but the largest lines are merged under the name Overflow
 )
 
-// version says how much a copy of a day knows, so that two copies can be compared.
+// dayMeta says how much a copy of a day's totals has counted, and in what detail. Two copies
+// are compared by it.
 type dayMeta struct {
 	written TimedPlace // the latest event that it has counted
-	version int64      // of all its amounts
-	// vague is the part of the weight that came from an outline, and so lacks its real
-	// time and perhaps its names.
+	version int64      // the sum of [Amounts.Version] over all usage; it only grows
+	// coarse is the part of version that was loaded from an outline, the short stored form of a
+	// day. That usage lacks its real time, and perhaps its names.
 	coarse int64
 	detail detail
 }
 
 // day has the totals of the events that arrived for one fleet on one UTC day.
 //
-// It is packed, open or both. A day that only version 1.1.0 has written has an outline and
-// no pages until something changes it.
+// A day is packed (encoded as it is stored), open (decoded into a table for writing), or both.
+// A day that only release 1.1.0 has written has an outline and no pages, until something
+// changes it.
 type day struct {
 	dayMeta
-	// The stored forms. Each is immutable, and nil if the open table has changed it.
+	// The encoded forms. Each slice of bytes is immutable, and is set to nil when a change to
+	// the open table makes it out of date.
 	outline []byte
 	pages   [][]byte
 
 	open       *lineTable // nil unless the day is being written
 	extraCells int        // see lineTable
-	loaded     TimedPlace // the events up to here came with a stored copy, not one by one
+	// loaded is the last event that came with a stored copy of the day. Events up to there were
+	// not applied one by one, so recentUpdates does not have them.
+	loaded TimedPlace
 }
 
 // dayOfOutline returns the day that an outline describes.
@@ -55,7 +60,8 @@ func dayOfOutline(data []byte) (*day, error) {
 	return d, nil
 }
 
-// dayOfPages returns the day that has these pages. It lacks its outline.
+// dayOfPages decodes and checks a day's stored pages, and returns the day. Its outline is not
+// set.
 func dayOfPages(pages [][]byte) (*day, error) {
 	d := &day{pages: pages}
 	for _, data := range pages {
@@ -89,7 +95,8 @@ func (d *day) each(visit func(Names, cell)) {
 	}
 }
 
-// table opens the day.
+// table returns the day's table for writing. If the day is not open yet, it first decodes the
+// pages, or the outline if there are none.
 func (d *day) table() *lineTable {
 	if d.open != nil {
 		return d.open
@@ -110,8 +117,8 @@ func (d *day) table() *lineTable {
 		p.each(func(names Names, c cell) { t.add(t.lineOf(names), c) })
 		linesAfter = append(linesAfter, len(t.lines))
 	}
-	// A page stays as it is stored only if it still has the same lines. Two relays that
-	// disagreed can leave pages that overlap.
+	// The encoded pages can be reused only if each still has the same lines as the table puts on
+	// that page. Two relays that saved different copies can leave pages that overlap.
 	count := (len(t.lines) + pageLines - 1) / pageLines
 	aligned := count == len(d.pages)
 	for i, lines := range linesAfter {
@@ -131,7 +138,8 @@ func (d detail) bounds() bounds {
 	return fullBounds
 }
 
-// changeLine returns the index of the line for some names, and notes that it changes.
+// changeLine returns the index of the line for some names, which the caller is about to change.
+// It discards the encoded page and outline that contain the line.
 func (d *day) changeLine(names Names) int {
 	i := d.table().lineOf(names)
 	if number := i / pageLines; number < len(d.pages) {
@@ -154,7 +162,8 @@ func (d *day) add(names Names, c cell) Names {
 	return namesOf(d.open.names, d.open.lines[i].key)
 }
 
-// post applies a posting, and replaces its names with ones that share no event's bytes.
+// apply makes an update to the day. For an addition, it also replaces the update's names with
+// the day's own copies, so that keeping the update does not keep the event's bytes alive.
 func (d *day) apply(p *update) {
 	d.written = TimedPlace{p.at.Batch, p.at.Index, max(p.at.Millis, d.written.Millis)}
 	d.version = sum(d.version, p.versionIncrease())
@@ -168,8 +177,9 @@ func (d *day) apply(p *update) {
 	}
 }
 
-// absorb adds what another copy has beyond this one, as far as their outlines tell. Both
-// then have the same weight and timed place.
+// absorb adds to this day the usage that only another copy of the day has. It finds that usage
+// by comparing their outlines, so the added part has no hours. Afterwards d has the other
+// copy's version and latest event.
 func (d *day) absorb(other *day) {
 	theirs, _ := unpackOutline(other.packedOutline())
 	ours := d.table().outline
@@ -198,11 +208,11 @@ func (d *day) absorb(other *day) {
 	d.written = other.written
 	d.loaded = other.written
 	d.outline = nil
-	clear(d.pages) // each has the timed place, which may have gone back
+	clear(d.pages) // each page stores d.written, which may now be earlier
 }
 
-// adjust changes a line by amounts of an unknown time. They are negative where the other
-// copy has moved a twin's usage.
+// adjust changes a line by amounts whose time is unknown. They are negative if the other copy
+// of the day has moved an OpenTelemetry session's usage from this line to its adapter's names.
 func (d *day) adjust(names Names, by Amounts) {
 	line := d.changeLine(names)
 	for _, c := range d.open.take(line, by.Negated().positive()) {

@@ -1,7 +1,8 @@
 package usage
 
-// HasUpTo reports whether the book has totals of events that were stored up to a time in Unix
-// milliseconds. On that time's own day, it can tell only while no later event has counted.
+// HasUpTo reports whether the fleet's totals include events that were stored at or before a
+// time in Unix milliseconds. A day records only the time of its latest event. So for the day
+// that contains millis, the answer is yes only if all of its events are that old.
 func (b *FleetTotals) HasUpTo(millis int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -21,7 +21,7 @@ const (
 	dayMillis  = 24 * hourMillis
 )
 
-// maxNameBytes is the length to which a name is cut (R2303).
+// maxNameBytes is the length to which a name is truncated (R2303).
 const maxNameBytes = 128
 
 // Day is a UTC day, counted from 1970.
@@ -50,8 +50,8 @@ const (
 	dimensions
 )
 
-// Overflow stands for the names beyond a bound. It is not valid UTF-8, so no publisher can
-// use it.
+// Overflow replaces the names that do not fit within a day's limits. It is not valid UTF-8, so
+// it cannot collide with a name that a publisher sends.
 const Overflow = "\xffother"
 
 // Other is how version 1.1.0 spells Overflow, in what it stores and in its reports.
@@ -86,8 +86,9 @@ func (a Amounts) Plus(b Amounts) Amounts {
 
 func sum(x, y int64) int64 { return max(min(x+y, maxAmount), -maxAmount) }
 
-// Version adds tokens and cost. It means nothing by itself, but it grows with every event
-// that is counted, so it tells which of two sums has counted more.
+// Version returns the sum of tokens and cost. The number has no unit, but it grows with all
+// usage that is counted. So of two copies of the same totals, the one with the higher version
+// has counted more.
 func (a Amounts) Version() int64 { return sum(sum(a.Input, a.Output), a.Cost) }
 
 // positive returns a with 0 in place of each negative number.
@@ -100,7 +101,7 @@ func (a Amounts) atMost(b Amounts) Amounts {
 	return Amounts{min(a.Input, b.Input), min(a.Output, b.Output), min(a.Priced, b.Priced), min(a.Cost, b.Cost)}
 }
 
-// Describe passes the amounts in their stored order.
+// Describe reads or writes the amounts in their stored format.
 func (a *Amounts) Describe(c *fields.Codec) {
 	for _, n := range [...]*int64{&a.Input, &a.Output, &a.Priced, &a.Cost} {
 		fields.Number(c, n)
@@ -108,7 +109,7 @@ func (a *Amounts) Describe(c *fields.Codec) {
 	}
 }
 
-// Negated returns the amounts that take a back.
+// Negated returns a with each sign reversed.
 func (a Amounts) Negated() Amounts { return Amounts{-a.Input, -a.Output, -a.Priced, -a.Cost} }
 
 // Entry is what was spent under some names by events that arrived on one day.
@@ -136,15 +137,17 @@ type TimedPlace struct {
 	Millis int64
 }
 
-// covers reports whether an event is not later than s. The time decides too, because a
-// restored log can use a batch's number again.
+// covers reports whether totals whose latest event is at s have already counted an event. It
+// compares the times as well as the places, because a log that was restored from a backup uses
+// batch numbers again.
 func (s TimedPlace) covers(event TimedPlace) bool {
 	inOrder := event.Batch < s.Batch || (event.Batch == s.Batch && event.Index <= s.Index)
 	return event.Batch != 0 && inOrder && event.Millis <= s.Millis
 }
 
-// compare orders the timed places of two copies of the same totals. The time comes first: in a
-// timed place of totals it never goes back, while a new log numbers its batches from 1 again.
+// compare orders two copies of the same totals by their latest events. It compares the times
+// first, because the time that totals record never decreases, whereas a new log numbers its
+// batches from 1 again.
 func (s TimedPlace) compare(other TimedPlace) int {
 	return cmp.Or(cmp.Compare(s.Millis, other.Millis), cmp.Compare(s.Batch, other.Batch), cmp.Compare(s.Index, other.Index))
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// extent says which events some stored totals cover. See the fields of NodeTotals.
+// extent says which events some stored totals cover: all from the time since, up to the batch
+// through. See the fields of the same names in NodeTotals.
 type extent struct {
 	since   int64
 	through uint64
@@ -18,7 +19,8 @@ type fleetSince struct {
 	since int64
 }
 
-// describe is the stored format. It must not change: 1.1.0 takes anything else for damage.
+// describe reads or writes the stored format. The format must not change, because release 1.1.0
+// treats any other as damaged.
 func (x *extent) describe(c *fields.Codec) {
 	fields.Number(c, &x.since)
 	fields.Number(c, &x.through)
@@ -28,8 +30,8 @@ func (x *extent) describe(c *fields.Codec) {
 	})
 }
 
-// sinceOf returns the time from which a fleet's totals are complete. That of an extent which
-// waits for its log's next record is later than any other.
+// sinceOf returns the time from which a fleet's totals are complete. If that is not known yet
+// (since is 0), it returns a time later than any real one.
 func (x *extent) sinceOf(fleet string) int64 {
 	since := cmp.Or(x.since, noDay.millis())
 	for _, f := range x.fleets {
@@ -40,7 +42,7 @@ func (x *extent) sinceOf(fleet string) int64 {
 	return since
 }
 
-// beginsBefore reports whether x promises more than another extent for any fleet.
+// beginsBefore reports whether, for any fleet, x is complete from an earlier time than other.
 func (x *extent) beginsBefore(other *extent) bool {
 	for _, f := range other.fleets {
 		if x.sinceOf(f.name) < other.sinceOf(f.name) {
@@ -60,8 +62,8 @@ func (s *NodeTotals) extentLocked() extent {
 	return x
 }
 
-// continueFromLocked takes over an extent that goes further in the log than the books do.
-// last is the log's last batch.
+// continueFromLocked takes over a stored extent that reaches further into the log than the
+// totals in memory do. last is the log's last batch.
 func (s *NodeTotals) continueFromLocked(x *extent, last uint64) {
 	s.since = x.since
 	s.through = min(x.through, last)
@@ -75,8 +77,9 @@ func (s *NodeTotals) continueFromLocked(x *extent, last uint64) {
 	}
 }
 
-// extendBackLocked takes the earlier start of an extent that overlaps what the books have.
-// Its days must have been merged.
+// extendBackLocked moves the time since which the totals are complete back to that of a stored
+// extent, for each fleet for which that is earlier. The extent must overlap the totals in
+// memory, and its days must have been merged already.
 func (s *NodeTotals) extendBackLocked(x *extent) {
 	own := s.extentLocked()
 	if x.sinceOf("") < own.sinceOf("") {

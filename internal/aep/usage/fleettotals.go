@@ -6,28 +6,32 @@ import (
 	"sync"
 )
 
-// FleetTotals has the totals of one fleet.
+// FleetTotals holds one fleet's totals of tokens and cost, day by day.
 type FleetTotals struct {
 	mu sync.Mutex
 	// Guarded by mu.
-	first    Day // earlier days are not kept
-	days     map[Day]*day
+	first Day // earlier days are not kept
+	days  map[Day]*day
+	// what has been counted of each recent session
 	receipts receipts
 	since    int64            // in Unix milliseconds; see NodeTotals.since
-	damaged  map[Day]struct{} // they lack events that the log may still have
+	damaged  map[Day]struct{} // days that lack events, which recovery may still find in the log
 	size     size
-	resized  bool // size is out of date
+	resized  bool // the totals have changed since size was measured
 
-	// Guarded by mu. How the checkpoint differs; see storage.go.
+	// Guarded by mu. The days that the next save must look at, and what the checkpoint has of
+	// each day. See storage.go.
 	unsaved map[Day]struct{}
 	stored  map[Day]*storedDay
 
-	// Guarded by mu. How the bucket differs; see bucket.go.
+	// Guarded by mu. What the cluster's key-value bucket has of each day, and the updates that
+	// it may still lack. See bucket.go.
 	inBucket map[Day]dayMeta
 	recent   recentUpdates
 }
 
-// Add makes the change that one event causes, except on days that have counted it.
+// Add applies the change that one event causes. at says where and when the event was stored. A
+// day that has already counted the event is left alone, so the log can be replayed.
 func (b *FleetTotals) Add(at TimedPlace, change *Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -42,13 +46,15 @@ func (b *FleetTotals) Add(at TimedPlace, change *Change) {
 	if spent := &change.Spent; DayOf(at.Millis) >= b.first {
 		p := update{at: at, date: DayOf(at.Millis), names: spent.Names, slot: slotOf(spent.Millis, at.Millis)}
 		p.amounts = b.receipts.correct(at, spent)
-		// Even if its receipt has left nothing, the day must get the event's timed place. A receipt
-		// corrects an event only once, and the log may be read again.
+		// Update the day even if the session's receipt shows a resend and nothing is left to add.
+		// The day then records the event as counted. A receipt recognizes each event only once,
+		// so a replay of the log would otherwise add the full amounts.
 		if spent.Amounts != (Amounts{}) {
 			updates = append(updates, p)
 		}
 	}
-	// The first posting gives its day the event's timed place, so all are judged before any is applied.
+	// Applying one update marks the event as counted in that day, which would hide the event's
+	// other updates to the same day. So drop the duplicates before applying any.
 	updates = slices.DeleteFunc(updates, func(p update) bool {
 		d := b.days[p.date]
 		return d != nil && d.written.covers(at)
@@ -65,12 +71,15 @@ func (b *FleetTotals) applyLocked(p *update) {
 		b.days[p.date] = d
 	}
 	d.apply(p)
-	p.at = d.written // whose time never goes back, so that it compares with another copy's
+	// Remember the day's timestamp instead of the event's. It never decreases, so it can be
+	// compared with that of another copy of the day.
+	p.at = d.written
 	b.recent.add(p)
 	b.changedLocked(p.date, d)
 }
 
-// changedLocked follows any change to a day, and its removal.
+// changedLocked must be called after a day has changed or been removed. It marks the measured
+// size as out of date, and the day as unsaved.
 func (b *FleetTotals) changedLocked(date Day, d *day) {
 	b.resized = true
 	if d.written.Batch != 0 { // it is 0 without a history
@@ -78,8 +87,9 @@ func (b *FleetTotals) changedLocked(date Day, d *day) {
 	}
 }
 
-// Each visits the totals of what happened from one UTC day to another, roughly the latest
-// first. One time and names may come several times. It holds no lock meanwhile.
+// Each calls visit with the usage that happened in a range of UTC days, both ends included,
+// roughly the latest first. The same time and names may be visited several times, so the caller
+// must add them up. No lock is held during visit.
 func (b *FleetTotals) Each(from, to Day, visit func(Total)) {
 	b.packPages()
 	b.mu.Lock()
@@ -102,8 +112,8 @@ func (b *FleetTotals) Each(from, to Day, visit func(Total)) {
 	}
 }
 
-// packPages packs the pages that have changed, and lets Add in between them. Without a
-// history, Add runs on a loop, which must not wait while a large day is packed.
+// packPages encodes the pages that have changed, and releases the lock after each one. Without
+// a history, Add runs on an event loop, which must not wait while a whole large day is encoded.
 func (b *FleetTotals) packPages() {
 	for range fullBounds.lines / pageLines { // events may change pages as fast as they are packed
 		if !b.packPage() {
@@ -124,8 +134,8 @@ func (b *FleetTotals) packPage() bool {
 	return false
 }
 
-// expire removes the days before first, and the receipts from before a time. It reports
-// whether the checkpoint must lose something.
+// expire removes the days before first, and the receipts that were last updated before
+// receiptsMillis. It reports whether a save is due, to remove them from the checkpoint too.
 func (b *FleetTotals) expire(first Day, receiptsMillis int64) (due bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

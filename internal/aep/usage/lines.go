@@ -36,8 +36,9 @@ type line struct {
 	cells     []cell
 }
 
-// lineTable is a day while it is written: its lines in the order of their first use, with
-// the indexes that adding needs. It keeps the day's outline in step.
+// lineTable is the decoded form of a day that is being written. It has the day's lines in the
+// order of their first use, and indexes to find them by name. Each change is also made to the
+// day's outline, so that both have the same sum.
 type lineTable struct {
 	bounds  bounds
 	lines   []line
@@ -48,7 +49,7 @@ type lineTable struct {
 	ids        [dimensions]map[string]uint32
 	nameBytes  [dimensions]int
 	cells      int
-	extraCells int // those beyond the first of each line that have an hour
+	extraCells int // the cells that have an hour and are not the first of their line
 }
 
 func newLineTable(b bounds) *lineTable {
@@ -60,9 +61,9 @@ func newLineTable(b bounds) *lineTable {
 	return t
 }
 
-// lineOf returns the index of the line for some names, and adds it if it is new. A name or
-// a line that has found no room never finds any, so a move reaches the line that got the
-// amounts.
+// lineOf returns the index of the line for some names, and adds the line if it is new. Names
+// and lines beyond the table's limits go to Overflow. Room is never freed, so the same names
+// always lead to the same line, and a later move finds the amounts where they were added.
 func (t *lineTable) lineOf(names Names) int {
 	var key lineKey
 	for i, name := range names {
@@ -119,9 +120,10 @@ func (t *lineTable) add(i int, added cell) {
 	t.cells++
 }
 
-// take removes up to some amounts from a line, and returns what it has taken from which
-// time. A twin remembers only the day of what it has spent, so this begins with the line's
-// latest cell: an adapter is seldom far behind its twin.
+// take removes at most the wanted amounts from line i, and returns what it took from each cell.
+// It serves to move an OpenTelemetry session's usage to its adapter's names. That session
+// remembers the day of its usage but not the hour, so take begins with the latest cell: the
+// adapter's first event usually follows soon after that usage.
 func (t *lineTable) take(i int, wanted Amounts) (taken []cell) {
 	for _, c := range slices.Backward(t.lines[i].cells) {
 		part := wanted.atMost(c.positive())

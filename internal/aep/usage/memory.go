@@ -13,7 +13,8 @@ const (
 	receiptPageBytes = 256
 )
 
-// Bytes estimates all memory of the book: its days, receipts and latest postings.
+// Bytes estimates the memory of the fleet's totals: the days, the receipts and the recent
+// updates.
 func (b *FleetTotals) Bytes() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -21,14 +22,15 @@ func (b *FleetTotals) Bytes() int64 {
 	if !b.resized {
 		return n + b.size.heapBytes
 	}
-	for _, d := range b.days { // only Fit may measure, since it must see that the book has changed
+	for _, d := range b.days { // not b.measure, which would clear the flag that Fit relies on
 		n += d.heapBytes()
 	}
 	return n
 }
 
-// ClosePastDay packs the latest day if it is over. Otherwise that takes an event of a later
-// day, which a fleet that is held back cannot send. Never call it on a loop.
+// ClosePastDay encodes the latest day and frees its table, if that day is over. Otherwise this
+// happens only when an event of a later day arrives, and a fleet whose publishing is held back
+// cannot send one. Never call it on an event loop.
 func (b *FleetTotals) ClosePastDay(now time.Time) {
 	b.mu.Lock()
 	date := b.latestLocked()
@@ -47,7 +49,8 @@ func (b *FleetTotals) ClosePastDay(now time.Time) {
 	}
 }
 
-// heapBytes adds to bytes what folding a day would not free.
+// heapBytes estimates all of the day's memory: d.bytes, plus the overhead that reducing the
+// day's detail would not free.
 func (d *day) heapBytes() int64 {
 	n := dayBytes + d.bytes()
 	if d.open != nil {

@@ -5,16 +5,19 @@ import (
 	"slices"
 )
 
-// mergeLocked keeps what is better of the book's copy of a day and a stored one. It reports
-// whether the result may lack events that one of them had, or that a summary saved with the
-// stored copy hides. readUpTo is the last batch that the book has been given.
+// mergeLocked merges a stored copy of a day (theirs) with the one in memory, and keeps the copy
+// that has counted more. It reports whether the result may lack events: ones that the discarded
+// copy had, or ones that a replay will skip because a summary that was saved with the stored
+// copy has them. readUpTo is the last batch that this node has read.
 //
-// The heavier copy knows more, because counting only ever adds weight: a copy that is
-// lighter at the same place in the log has missed something. Timed places alone cannot tell that. A
-// node that restarts after a turnover of the stream has the latest timed place and the least weight.
+// Counting only ever raises a day's version, so of two copies at the same place in the log, the
+// one with the lower version has missed something. Being later in the log proves nothing: a
+// node that restarts after retention has dropped its unread events has the latest event, but
+// the lowest version.
 //
-// The heavier copy may be vague, though, as when version 1.1.0 has added to the outline.
-// The lighter one then stays, and absorbs only the difference.
+// The copy with the higher version may have less detail, though, as when release 1.1.0 has
+// added to the outline. The more detailed copy is then kept, and only the difference is added
+// to it.
 func (b *FleetTotals) mergeLocked(date Day, theirs *day, readUpTo uint64) (lacksEvents bool) {
 	ours := b.days[date]
 	if ours == nil {
@@ -22,7 +25,8 @@ func (b *FleetTotals) mergeLocked(date Day, theirs *day, readUpTo uint64) (lacks
 		b.changedLocked(date, theirs)
 		return false
 	}
-	// To compare both at the same place, theirs gets what has happened here since.
+	// To compare both copies at the same place in the log, credit the stored one with the
+	// updates that this node has made since it was written.
 	since := b.recent.after(date, theirs.written)
 	caughtUp := theirs.dayMeta
 	for i := range since {
@@ -64,18 +68,20 @@ func (b *FleetTotals) mergeLocked(date Day, theirs *day, readUpTo uint64) (lacks
 }
 
 const (
-	// A node looks at the bucket every few seconds, so another's copy is seldom older than this.
+	// recentMillis is how long an update is remembered. A node reads the bucket every few
+	// seconds, so another node's copy of a day is seldom older than this.
 	recentMillis = 45_000
 	// maxRecentUpdates take about 5 MB.
 	maxRecentUpdates = 1 << 15
 )
 
-// recentUpdates are a book's latest postings. With them, a node can take a copy that
-// another node wrote a moment ago without losing what it has counted since.
+// recentUpdates are the latest updates to a fleet's totals. A node applies them again to a copy
+// of a day that another node wrote a moment ago, so it can take that copy without losing what
+// it has counted since.
 type recentUpdates struct {
 	isKept  bool // only with a bucket
 	updates []update
-	dropped TimedPlace // the latest that is gone
+	dropped TimedPlace // the event of the latest update that has been dropped
 }
 
 func (r *recentUpdates) add(p *update) {
@@ -88,7 +94,7 @@ func (r *recentUpdates) add(p *update) {
 	r.updates = append(r.updates, *p)
 }
 
-// expire drops the postings that are too old at a time.
+// expire drops the updates that are older than recentMillis. now is in Unix milliseconds.
 func (r *recentUpdates) expire(now int64) {
 	old := slices.IndexFunc(r.updates, func(p update) bool { return now-p.at.Millis < recentMillis })
 	if old < 0 {
@@ -104,11 +110,12 @@ func (r *recentUpdates) drop(n int) {
 	}
 }
 
-// reaches reports whether all postings after a timed place are there.
+// reaches reports whether r still has every update that was made after the event at s.
 func (r *recentUpdates) reaches(s TimedPlace) bool { return r.isKept && s.compare(r.dropped) >= 0 }
 
-// after returns a day's postings that are later than a copy's timed place. Their batches cannot
-// tell that: those of a log that has been replaced may have the higher numbers.
+// after returns the updates to a day that were made after the event at s. It compares times
+// first, because the updates from a log that has been replaced may have higher batch numbers
+// than newer ones.
 func (r *recentUpdates) after(date Day, s TimedPlace) (updates []update) {
 	for _, p := range r.updates {
 		if p.date == date && p.at.compare(s) > 0 {

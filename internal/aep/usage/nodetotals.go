@@ -11,7 +11,8 @@ import (
 // EnvDays is the setting for how many days are kept.
 const EnvDays = "SLUICE_USAGE_DAYS"
 
-// NodeTotals has the totals of all fleets.
+// NodeTotals holds the totals of all fleets on this node, and knows since when they are
+// complete.
 type NodeTotals struct {
 	// Immutable after construction.
 	days   int // 0 keeps nothing
@@ -22,21 +23,23 @@ type NodeTotals struct {
 	byFleet map[string]*FleetTotals
 	today   Day
 	first   Day // earlier days are not kept
-	// since is the time, in Unix milliseconds, from which no event is missing, unless a
-	// book has a later one. With 0, it is that of the log's next record.
+	// since is the time, in Unix milliseconds, from which the totals lack no event. A fleet may
+	// have a later time of its own. 0 means that the time is not known yet, and will be that of
+	// the log's next record.
 	since   int64
-	through uint64 // the batches up to here are counted, or since says that they are lost
-	lost    uint64 // no batch after this one is missing in any book
-	stored  bool   // the checkpoint has the item with since and through
-	due     bool   // the checkpoint has items that must go
+	through uint64 // each batch up to this one is counted, or since accounts for its loss
+	lost    uint64 // no fleet's totals lack a batch after this one
+	stored  bool   // the checkpoint has the extent, the item with since and through
+	due     bool   // a save is due, because stored items must be removed or replaced
 
 	// Guarded by mu. See bucket.go.
 	hasBucket  bool
-	keepsPages bool // the checkpoint has the pages and receipts, because the bucket may lack room for them
+	keepsPages bool // the bucket was full, so the checkpoint keeps the pages and receipts too
 	sharing    sharing
 }
 
-// NewNodeTotals returns books that keep a number of days, and are complete from now on.
+// NewNodeTotals returns empty totals that are kept for a number of days, and count as complete
+// from now on.
 func NewNodeTotals(days int, now time.Time) *NodeTotals {
 	s := &NodeTotals{days: days, budget: defaultBudget, byFleet: map[string]*FleetTotals{}, since: now.UnixMilli()}
 	s.Expire(now)
@@ -46,14 +49,15 @@ func NewNodeTotals(days int, now time.Time) *NodeTotals {
 // AreKept reports whether the setting allows totals.
 func (s *NodeTotals) AreKept() bool { return s.days > 0 }
 
-// Of returns a fleet's book. The caller bounds the number of fleets.
+// Of returns a fleet's totals, and creates them if needed. The caller bounds the number of
+// fleets.
 func (s *NodeTotals) Of(fleet string) *FleetTotals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.ofLocked(fleet)
 }
 
-// find returns a fleet's book, or nil.
+// find returns a fleet's totals, or nil.
 func (s *NodeTotals) find(fleet string) *FleetTotals {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,7 +76,8 @@ func (s *NodeTotals) ofLocked(fleet string) *FleetTotals {
 	return b
 }
 
-// Erase forgets a fleet's book. The caller removes its stored items, and passes none of them in again.
+// Erase drops a fleet's totals from memory. The caller must remove the fleet's stored items,
+// and must not load any of them again.
 func (s *NodeTotals) Erase(fleet string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,7 +98,8 @@ func (s *NodeTotals) all() []*FleetTotals {
 	return slices.Collect(maps.Values(s.byFleet))
 }
 
-// eachFleetLocked calls visit in the order of the fleets' names, with each book's mutex held.
+// eachFleetLocked calls visit for each fleet in the order of their names, while it holds the
+// mutex of that fleet's totals.
 func (s *NodeTotals) eachFleetLocked(visit func(fleet string, b *FleetTotals)) {
 	for _, fleet := range slices.Sorted(maps.Keys(s.byFleet)) {
 		b := s.byFleet[fleet]
@@ -123,14 +129,16 @@ func (s *NodeTotals) Expire(now time.Time) {
 
 func (s *NodeTotals) receiptsSinceLocked() int64 { return max(s.first, s.today-receiptDays).millis() }
 
-// limitSinceLocked keeps the books from promising days that have expired.
+// limitSinceLocked moves since forward to the first day that is kept, so that the totals do not
+// claim to be complete for days that have expired.
 func (s *NodeTotals) limitSinceLocked() {
 	if s.since != 0 && s.AreKept() {
 		s.since = max(s.since, s.first.millis())
 	}
 }
 
-// CompleteSince returns the time from which the books of some fleets lack nothing (R2306).
+// CompleteSince returns the time from which the totals of the given fleets lack no event
+// (R2306).
 func (s *NodeTotals) CompleteSince(fleets ...*FleetTotals) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -143,9 +151,12 @@ func (s *NodeTotals) CompleteSince(fleets ...*FleetTotals) time.Time {
 	return time.UnixMilli(since).UTC()
 }
 
-// NoteLoss says that a fleet's batches up to a number cannot be read, or with "" those of
-// any fleet. millis tells a time after which none of them was stored, or 0 for that of the
-// log's next record. It is called only if that matters.
+// NoteLoss records that the log's batches up to a number cannot be read. Unless the totals have
+// already counted them, they are complete only from after the loss. fleet says whose batches
+// they were, or is "" for any fleet.
+//
+// millis returns a time after which none of the lost batches was stored, or 0 for the time of
+// the log's next record. It may have to read the log, so it is called only when needed.
 func (s *NodeTotals) NoteLoss(fleet string, batch uint64, millis func() int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +179,7 @@ func (s *NodeTotals) NoteLoss(fleet string, batch uint64, millis func() int64) {
 		if fleet != "" && uncounted {
 			b.since = max(b.since, millis())
 		}
-		for date := range b.damaged { // these needed batches that were counted once
+		for date := range b.damaged { // a damaged day needs even the batches that were counted before
 			if lost := cmp.Or(millis(), time.Now().UnixMilli()); lost >= date.millis() {
 				b.since = max(b.since, min(lost, (date+1).millis()))
 				s.lost = max(s.lost, batch)
@@ -178,8 +189,9 @@ func (s *NodeTotals) NoteLoss(fleet string, batch uint64, millis func() int64) {
 	}
 }
 
-// Begin says when the log begins, unless the books know that. millis is called only then,
-// and returns 0 for an empty log.
+// Begin sets the time from which the totals are complete to the start of the log, unless that
+// time is known already. millis is called only if it is needed. It returns when the oldest
+// record was stored, or 0 for an empty log.
 func (s *NodeTotals) Begin(millis func() int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,15 +201,16 @@ func (s *NodeTotals) Begin(millis func() int64) {
 	}
 }
 
-// Advance says that all batches up to a number are counted, or noted as lost.
+// Advance records that each batch up to a number has been counted, or reported to NoteLoss.
 func (s *NodeTotals) Advance(batch uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.through = max(s.through, batch)
 }
 
-// ChangeLog says that another log follows, which numbers its batches anew. Without a bucket,
-// the totals belong to their log, so the books forget them and leave the checkpoint alone.
+// ChangeLog records that the log has been replaced by another, whose batch numbers start over.
+// With a cluster's bucket, the totals outlive their log and are kept. Without one they belong
+// to the old log, so they are dropped from memory; the checkpoint is not changed.
 func (s *NodeTotals) ChangeLog() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,8 +19,9 @@ const (
 	fixedIDs
 )
 
-// outline is a day as version 1.1.0 stores it: without times, with few lines, and with
-// the name Other for its overflow. Its sum is exact.
+// outline is the short stored form of a day, which release 1.1.0 also reads and writes. It has
+// no hours, at most about maxOutlineLines lines, and the name Other for what does not fit. Its
+// sum is exact.
 type outline struct {
 	written TimedPlace // the latest event that it has counted
 	names   [dimensions][]string
@@ -42,7 +43,8 @@ func unpackOutline(data []byte) (o outline, err error) {
 	return o, err
 }
 
-// describe is the stored format. It must not change: 1.1.0 takes anything else for damage.
+// describe reads or writes the stored format. The format must not change, because release 1.1.0
+// treats any other as damaged.
 func (o *outline) describe(c *fields.Codec) {
 	o.written.describe(c)
 	for i := range o.names {
@@ -73,8 +75,9 @@ func (o *outline) each(visit func(Names, cell)) {
 	}
 }
 
-// overflowRestorer returns a function that replaces Other with Overflow. An outline cannot
-// tell its overflow from a real name "other", but it has none while it is within its bounds.
+// overflowRestorer returns a function that translates the name Other in this outline to
+// Overflow. An outline spells its overflow like a real name "other". So the function translates
+// only in the dimensions that may have reached their limits; elsewhere the name must be real.
 func (o *outline) overflowRestorer() func(Names) Names {
 	var mayOverflow [dimensions]bool
 	for i, names := range o.names {

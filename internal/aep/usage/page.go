@@ -2,17 +2,19 @@ package usage
 
 import "github.com/sluice-relay/sluice/internal/lib/fields"
 
-// formatVersion is that of pages, receipts and the bucket's items. A later release must
-// read this one too: after a trim, they are the only copy of what they say.
+// formatVersion is the version of the stored format of pages, receipts and the bucket's items.
+// Later releases must go on reading it: once retention has removed the events, these items
+// cannot be rebuilt.
 const formatVersion = 1
 
 // pageLines is how many lines a page has, except a day's last. A save rewrites only the
 // pages that have changed. With usual names, one takes 20 to 60 KiB.
 const pageLines = 1024
 
-// page is a run of a day's lines in their stored form. It needs no other page to be read.
+// page is the stored form of up to pageLines consecutive lines of a day, with all their names
+// and hours. It can be decoded without the day's other pages.
 type page struct {
-	// Those of the day, when the page last changed.
+	// The day's metadata when the page was last encoded.
 	dayMeta
 
 	names []string
@@ -33,7 +35,8 @@ func unpackPage(data []byte) (p page, err error) {
 	return p, err
 }
 
-// describe is the stored format. The weight is left out, because the cells add up to it.
+// describe reads or writes the stored format. The day's version is not stored, because it can
+// be computed from the cells.
 func (p *page) describe(c *fields.Codec) {
 	p.written.describe(c)
 	fields.Number(c, &p.coarse)

@@ -10,18 +10,20 @@ import (
 // maxOpenRuns bounds the runs of one receipt.
 const maxOpenRuns = 8
 
-// receipt says what the totals have counted of one session (R2316).
+// receipt records what the totals have counted of one session, so that nothing is counted twice
+// if the session's summary is lost (R2316).
 //
-// A summary decides what an event adds, but totals last longer than summaries do. After a
-// deletion, a lost checkpoint or a new stream, the next summary knows nothing. It would count
-// the adapter's resends, and a run's whole total although the totals have its parts.
+// Normally the summary filters out duplicates, but totals last longer than summaries do. After
+// a deletion, a lost checkpoint or a new stream, the session gets a new, empty summary. That
+// would count the events that the adapter resends, and a run's final total although the totals
+// already have the run's partial reports.
 //
-// A receipt notices that, because the summary's weight has gone back. Until then it changes
-// nothing, so a missing or outdated receipt does no harm.
+// A receipt detects the loss when the summary's usage is lower than it was at the previous
+// event. Until then it filters nothing, so a missing or outdated receipt does no harm.
 type receipt struct {
 	session uint64
 	written TimedPlace
-	version int64 // of the summary, after the latest event
+	version int64 // the [Amounts.Version] of the summary's usage, after the latest event
 
 	counted extentOfEvents
 	// forgotten is what was counted before the summary was lost; zero if it never was.
@@ -35,12 +37,13 @@ type extentOfEvents struct {
 	millis int64           // none has a later time of its own
 }
 
-// openRun is a run that has reported parts, but not its total.
+// openRun is a run whose events have reported partial usage, but whose run.finished, with the
+// run's total, has not come yet.
 type openRun struct {
 	key       uint64
 	parts     Amounts
 	currency  string // of the cost in parts
-	forgotten bool   // the summary lacks some of the parts
+	forgotten bool   // some of the parts were counted by a summary that was lost
 }
 
 // correct returns the part of an event's spending that the totals do not have yet.
@@ -60,7 +63,7 @@ func (r *receipt) correct(s *Spending) Amounts {
 		// A new event at an old position: another session has the name now.
 		*r = receipt{session: r.session, written: r.written, version: r.version}
 	}
-	if s.Position.Epoch > r.counted.next.Epoch { // its runs may have the old names
+	if s.Position.Epoch > r.counted.next.Epoch { // a new epoch may reuse the names of earlier runs
 		r.runs = nil
 	}
 	if !s.Position.Less(r.counted.next) {
@@ -101,7 +104,9 @@ func (r *receipt) addPart(s *Spending) {
 	run.parts = run.parts.Plus(part)
 }
 
-// endRun limits a run's total to what it has beyond the parts.
+// endRun returns what a run's final total adds to the totals. If a summary that has since been
+// lost counted some of the run's partial reports, the new summary cannot subtract those, so
+// endRun does.
 func (r *receipt) endRun(s *Spending) Amounts {
 	i := r.indexOfRun(s.Run)
 	if i < 0 {

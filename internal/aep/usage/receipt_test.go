@@ -7,7 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// sessionRig plays the summary of one session, and restarts the books after each event.
+// sessionRig plays the summary of one session, and restarts the totals after each event.
 type sessionRig struct {
 	t     *testing.T
 	saved itemStore

@@ -28,7 +28,7 @@ type receipts struct {
 
 type receiptPage struct {
 	bySession map[uint64]*receipt
-	changes   uint32 // counts them
+	changes   uint32 // incremented by each change to the page
 	// The value of changes with which the page was saved in the checkpoint, and in the bucket.
 	saved, shared uint32
 	outdated      bool   // the bucket's copy must be replaced, even without a change
@@ -38,7 +38,8 @@ type receiptPage struct {
 // SessionKey returns the hash under which a session has its receipt. It is stored.
 func SessionKey(name string) uint64 { return xxhash.Sum64String(name) }
 
-// HasReceipt reports whether the book has counted usage of a session lately.
+// HasReceipt reports whether the fleet's totals have counted usage of a session within about
+// the last receiptDays.
 func (b *FleetTotals) HasReceipt(session string) bool {
 	key := SessionKey(session)
 	b.mu.Lock()
@@ -69,7 +70,7 @@ func (rs *receipts) correct(at TimedPlace, s *Spending) Amounts {
 	case r == nil:
 		r = &receipt{session: s.Session, written: at}
 		p.put(r)
-	case r.written.covers(at): // the log is being read again, and the day knows what it has
+	case r.written.covers(at): // a replay; the day itself skips the event if it has counted it
 		return s.Amounts
 	default:
 		r.written = TimedPlace{at.Batch, at.Index, max(at.Millis, r.written.Millis)}
@@ -126,9 +127,10 @@ func describeReceipts(c *fields.Codec, list *[]receipt) {
 	c.Require(len(*list) <= maxPageReceipts)
 }
 
-// merge takes those of a stored page's receipts that are later than the own ones. It leaves
-// out those of events after a batch, for which the own ones must do their work first. It
-// reports whether the stored page may stay: it lacks nothing, and has nothing expired.
+// merge takes from a stored page the receipts that are newer than those in memory. It ignores
+// receipts that were updated after the batch upTo: this node has yet to read those events, and
+// needs its older receipt to filter them. It reports whether the stored page can stay as it is,
+// because it lacks nothing and has no expired receipt.
 func (rs *receipts) merge(number int, data []byte, upTo uint64) (mayStay bool) {
 	p := rs.page(number)
 	var list []receipt

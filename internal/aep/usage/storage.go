@@ -15,8 +15,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// This file keeps the books in step with a checkpoint. It makes and takes items; the caller
-// stores them. All but the extent have their fleet in the key.
+// This file converts between the totals in memory and the items of a checkpoint. The caller
+// reads and stores the items. The keys of all but the extent name their fleet.
 //
 //	Kind        Name           Holds
 //	ItemUsage   (none)         the extent
@@ -59,8 +59,9 @@ func parseDayKey(key history.ItemKey) (date Day, number int, ok bool) {
 	return date, number, ok
 }
 
-// storedDay is what the checkpoint has of a day, as far as this relay knows. It shares the
-// day's bytes unless that has changed since.
+// storedDay is the encoded outline and pages of a day, as this relay last loaded or saved them.
+// A save compares the day with it to find what has changed. Unchanged parts share their bytes
+// with the day in memory.
 type storedDay struct {
 	outline []byte
 	pages   map[int][]byte
@@ -84,8 +85,9 @@ func (s *storedDay) equal(other *storedDay) bool {
 	return other != nil && bytes.Equal(s.outline, other.outline) && maps.EqualFunc(s.pages, other.pages, bytes.Equal)
 }
 
-// copies returns the day as its pages and its outline have it, and how many of these two are
-// damaged. They are one copy unless version 1.1.0 has changed the outline.
+// copies decodes the day's pages and its outline, and returns how many of these two forms are
+// damaged. Normally they agree, and give one copy of the day. If release 1.1.0 has added to the
+// outline, each gives a copy of its own.
 func (s *storedDay) copies() (copies []*day, damaged int) {
 	var paged *day
 	if len(s.pages) > 0 {
@@ -116,7 +118,7 @@ func (s *storedDay) copies() (copies []*day, damaged int) {
 	return copies, damaged
 }
 
-// Loaded says what the books lack after they have taken stored items.
+// Loaded says what the totals lack after stored items have been merged into them.
 type Loaded struct {
 	NoExtent bool // the checkpoint was written without totals, or that item is damaged
 	Damaged  int  // items that could not be read
@@ -126,8 +128,8 @@ type Loaded struct {
 // NeedsRecount reports whether the log may have usage that a start from the checkpoint misses.
 func (l Loaded) NeedsRecount() bool { return l.NoExtent || l.Damaged > 0 || l.Behind }
 
-// Load takes what a checkpoint's items know better than the books, before the log is read
-// back. last is the log's last batch.
+// Load merges a checkpoint's items into the totals in memory, at the start of a recovery and
+// before the log is replayed. last is the log's last batch.
 func (s *NodeTotals) Load(items []history.Item, last uint64) (loaded Loaded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,16 +157,19 @@ func (s *NodeTotals) Load(items []history.Item, last uint64) (loaded Loaded) {
 	return loaded
 }
 
-// NamesSince returns, for history.Catalog, the range of the names that the receipts have, and
-// the days from a time on. That is in Unix milliseconds.
+// NamesSince returns a range of item names with which to query a history.Catalog. The range
+// covers all pages of receipts, and the days from that of millis (in Unix milliseconds) on.
 func NamesSince(millis int64) (first, before string) {
 	return DayOf(millis).String(), receiptsName + "0" // a date sorts before a letter, and "/" before "0"
 }
 
-// Adopt takes the days and the receipts that a relay further on in the log has saved. A day may
-// end with the same event as the books' own, and still have more: events that were erased since.
-// items must have each day with events that the books have yet to be given, because a receipt
-// that is ahead no longer corrects those.
+// Adopt merges the days and receipts that another relay has saved, which is further ahead in
+// the log. Its copy of a day may end with the same event as this relay's and still have more,
+// if a deletion erased events before this relay read them.
+//
+// items must include each day with events that this relay has yet to read. The adopted receipts
+// have already seen those events and will not filter them again, so the days must have them
+// too.
 func (s *NodeTotals) Adopt(items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -221,7 +226,8 @@ func (s *NodeTotals) loadDayLocked(key dayKey, stored *storedDay) (damaged int, 
 	return damaged, lacksEvents || b.days[key.date] == nil
 }
 
-// noteDamagedLocked says that a day lacks events, unless the read-back finds them.
+// noteDamagedLocked records that a day lacks events, which the replay of the log may still
+// supply.
 func (s *NodeTotals) noteDamagedLocked(key dayKey) {
 	b := s.ofLocked(key.fleet)
 	b.mu.Lock()
@@ -229,7 +235,8 @@ func (s *NodeTotals) noteDamagedLocked(key dayKey) {
 	b.damaged[key.date] = struct{}{}
 }
 
-// noteLackLocked says that a day lacks events which no read-back will bring.
+// noteLackLocked records that a day lacks events for good, so that its fleet's totals are
+// complete only from the end of that day, or from now.
 func (s *NodeTotals) noteLackLocked(key dayKey) {
 	b := s.ofLocked(key.fleet)
 	b.mu.Lock()
@@ -265,23 +272,25 @@ func (s *NodeTotals) loadExtentLocked(data []byte, last uint64) (intact bool) {
 	if fields.Read(data, history.CheckpointVersion, x.describe) != nil {
 		return false
 	}
-	// A relay that reads back again has its own extent. An older one would make it report
-	// the batches in between as lost, although it has counted them.
+	// A running relay that recovers again already has an extent. Taking an older one would make
+	// it report the batches in between as lost, although it has counted them.
 	if s.since == 0 || x.through > s.through {
 		s.continueFromLocked(&x, last)
 	}
 	return true
 }
 
-// Recounted says that the log has been read for the days that lacked events.
+// Recounted records that the log has been replayed for the days that lacked events, so they no
+// longer count as damaged.
 func (s *NodeTotals) Recounted() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.eachFleetLocked(func(_ string, b *FleetTotals) { clear(b.damaged) })
 }
 
-// Items returns the extent, and the outlines and pages that have changed since they were
-// saved, or all. An item that must go has no Data. Pages that a bucket keeps are left out.
+// Items returns the items to save in a checkpoint: the extent, and the outlines and pages that
+// have changed since they were saved, or all of them if whole is set. An item without Data is
+// to be removed. Pages are left out if a cluster's bucket keeps them.
 func (s *NodeTotals) Items(whole bool) (items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -318,7 +327,8 @@ func (s *NodeTotals) FleetItems(fleet string) []history.Item {
 	return s.unsavedLocked(fleet, b)
 }
 
-// unsavedLocked needs both locks.
+// unsavedLocked returns the items of one fleet's days that differ from the checkpoint. The
+// caller holds both s.mu and b.mu.
 func (s *NodeTotals) unsavedLocked(fleet string, b *FleetTotals) (items []history.Item) {
 	for date := range b.unsaved {
 		changed := b.changesLocked(fleet, date, !s.hasBucket || s.keepsPages)
@@ -360,12 +370,14 @@ func (b *FleetTotals) changesLocked(fleet string, date Day, withPages bool) (ite
 	return items
 }
 
-// differs tells nil, a missing item, from an empty one, which is damaged.
+// differs compares two items' data. Unlike bytes.Equal, it distinguishes nil (a missing item)
+// from empty (a damaged one).
 func differs(a, b []byte) bool { return (a == nil) != (b == nil) || !bytes.Equal(a, b) }
 
 // ReceiptKeys returns the keys of the pages of receipts that have changed since they were
-// saved, or of all. They are saved before the summaries but, unlike days, not again with each
-// part, which would cost a busy fleet a megabyte each time. A bucket keeps them too.
+// saved, or of all pages if whole is set. A save writes them once, before the summaries.
+// Writing them again with each part of the save, as it does the days, would cost a busy fleet a
+// megabyte each time. There are no keys if a cluster's bucket keeps the receipts.
 func (s *NodeTotals) ReceiptKeys(whole bool) (keys []history.ItemKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -433,7 +445,8 @@ func (s *NodeTotals) Discard() {
 	})
 }
 
-// TakeDue reports, once, that the checkpoint has items that must go or be replaced.
+// TakeDue reports whether a save is due because stored items must be removed or replaced, and
+// clears that flag.
 func (s *NodeTotals) TakeDue() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -108,9 +108,9 @@ func TestWhatVersion110HasCountedStaysAndCountsOnce(t *testing.T) {
 // Covers R2317.
 func TestAMoveByVersion110IsTakenOver(t *testing.T) {
 	s, saved := NewNodeTotals(9, noon), itemStore{}
-	s.Of("f").Add(placeAt(1, 0), tokens(5, Names{"twin"}))
+	s.Of("f").Add(placeAt(1, 0), tokens(5, Names{"otel"}))
 	saved.save(s)
-	saved.addAsVersion110(placeAt(2, 0), -5, Names{"twin"})
+	saved.addAsVersion110(placeAt(2, 0), -5, Names{"otel"})
 	saved.addAsVersion110(placeAt(2, 0), 5, Names{"adapter"})
 	s, _ = saved.open(9)
 	wantTokens(t, s.Of("f"), projectOf, "adapter=5")
@@ -198,7 +198,7 @@ func FuzzItems(f *testing.F) {
 			saved := itemStore{}
 			saved.save(s)
 			if _, loaded := saved.open(1); loaded.Damaged > 0 {
-				t.Errorf("after %v, the books store what they cannot read", key)
+				t.Errorf("after %v, the totals store what they cannot read", key)
 			}
 		}
 	})

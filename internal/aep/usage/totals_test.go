@@ -119,7 +119,7 @@ func TestAReportFindsUsageThatArrivedAfterItsLastDay(t *testing.T) {
 // Covers R2302 and USAGE-3.
 func TestAMoveKeepsTheHours(t *testing.T) {
 	b := NewNodeTotals(9, noon).Of("f")
-	otel, adapter := Names{"twin"}, Names{"adapter"}
+	otel, adapter := Names{"otel"}, Names{"adapter"}
 	b.Add(placeAt(1, 0), tokens(5, otel)) // of another session
 	b.Add(placeAt(2, time.Hour), tokens(3, otel))
 	b.Add(placeAt(3, 2*time.Hour), tokens(4, otel))
@@ -127,7 +127,7 @@ func TestAMoveKeepsTheHours(t *testing.T) {
 	for range 2 { // the log is read again
 		b.Add(placeAt(4, 20*time.Hour), move)
 	}
-	wantTokens(t, b, func(t Total) string { return projectOf(t) + hourOf(t) }, "adapter01-31@13=3 adapter01-31@14=4 twin01-31@12=5")
+	wantTokens(t, b, func(t Total) string { return projectOf(t) + hourOf(t) }, "adapter01-31@13=3 adapter01-31@14=4 otel01-31@12=5")
 }
 
 // Covers R2303 and USAGE-2.

@@ -103,7 +103,7 @@ func (l *Log) join(ctx context.Context) error {
 		return err
 	}
 	l.nodes.beatsGone = info.State.Msgs < info.State.LastSeq
-	return l.beat(ctx) // the read-back then ends with this node in the list
+	return l.beat(ctx) // the recovery then ends with this node in the list
 }
 
 func (l *Log) subject() string     { return l.prefix + ".log" }

@@ -127,7 +127,7 @@ func (n *Nodes) heard(payload []byte, stored time.Time) {
 }
 
 // dropSilentLocked runs at each of our own heartbeats. It also checks the age,
-// because a second read-back adds old heartbeats to uptime again.
+// because a second recovery adds old heartbeats to uptime again.
 func (n *Nodes) dropSilentLocked(now time.Time) {
 	for id, p := range n.known {
 		if min(n.uptime-p.heardAt, now.Sub(p.LastBeat)) >= silentBeats*n.interval {

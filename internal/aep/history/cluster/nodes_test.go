@@ -35,7 +35,7 @@ func wantListed(t *testing.T, n *Nodes, want string) {
 func TestSilentNodeLeavesTheList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := offlineNodes("a")
-		n.round("read-back")
+		n.round("recovery")
 		n.round("b")
 		n.round("b")
 		n.heard([]byte("not a heartbeat"), time.Now())

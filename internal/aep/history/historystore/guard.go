@@ -17,8 +17,8 @@ const (
 	// longestWait is the same for an append. It is well within what a request may wait.
 	longestWait = 5 * time.Second
 	// While its trims are put off, the log may exceed its size by 1/excessShare, up to
-	// maxExcessBytes. That is twice what a journal lets pass between two saves, so a flood
-	// causes no further ones, however small its fleet's share is.
+	// maxExcessBytes. That is twice what a journal lets pass between two saves, so a noisy
+	// fleet causes no extra saves, however small its share is.
 	excessShare    = 4
 	maxExcessBytes = 32 << 20
 )

@@ -14,8 +14,8 @@ import (
 // A row's holder follows its id after a space. A row of 1.0.0 has none.
 const (
 	fleetPrefix = "f" // and the fleet's name
-	// Deletion markers are held apart from their fleet's events, so that a flood does not
-	// take them from a follower or a checkpoint that is behind.
+	// Deletion markers are held apart from their fleet's events, so that trimming a noisy
+	// fleet does not take them from a follower or a checkpoint that is behind.
 	markersHolder = "d"
 	// The marker of a restore concerns all fleets, so it goes only as the oldest row.
 	restoreHolder = "r"

@@ -100,8 +100,9 @@ func (l *Log) nextToGo(c *sqldb.Conn, t *totals, budget int64) (rows []oldRow, f
 	return l.released(t, rows), true, err
 }
 
-// released returns those of the next rows that the guard lets go. No others go in place of
-// the rest, or a fleet would pay for another's flood.
+// released returns those of the rows due for trimming that the guard allows to be removed.
+// No other rows are removed in place of the rest, or a quiet fleet would lose events because of
+// a noisy one.
 func (l *Log) released(t *totals, rows []oldRow) []oldRow {
 	free := l.guard.release(rows)
 	t.held = len(free) == 0 && len(rows) > 0

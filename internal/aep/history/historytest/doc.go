@@ -1,5 +1,5 @@
 // Package historytest has what tests of the history share: Memory, a log with
 // faults; Run, the suite that every history.Log must pass; MemoryBucket and
 // RunBucket, the same for a history.Bucket; and Ledger, the model of what a reader
-// with a cursor is owed.
+// with a cursor must receive.
 package historytest

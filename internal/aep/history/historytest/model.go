@@ -51,7 +51,7 @@ type node struct {
 	mu      sync.Mutex
 	log     *stream.Log
 	buffers *session.Buffers
-	live    []history.Record // applied since the read-back or takeLive
+	live    []history.Record // applied since the recovery or takeLive
 }
 
 func (s *suite) startNode() *node {

@@ -23,7 +23,7 @@ func (all *byCurrency) add(currency string, amounts usage.Amounts) {
 	}
 	held := &(*all)[i]
 	held.Amounts = held.Plus(amounts)
-	if held.Amounts == (usage.Amounts{}) { // a twin's usage has moved to other names (R2302)
+	if held.Amounts == (usage.Amounts{}) { // its usage was moved to an adapter's names (R2302)
 		*all = slices.Delete(*all, i, i+1)
 	}
 }
