@@ -1,8 +1,8 @@
 package history
 
-// logAbilities is what a Log can do beyond its interface. A field is nil if the log lacks
-// that ability. Two combinations are deployed: both have multi, checkpoints and versioned, SQLite
-// also has fleets and catalog, and a cluster buckets and beating.
+// logAbilities holds the optional interfaces that a Log implements; a field is nil if it does
+// not. There are two real logs. Both have multi, checkpoints and versioned. SQLite also has
+// fleets and catalog, and a cluster's log has buckets and beating.
 type logAbilities struct {
 	multi       MultiLog
 	fleets      FleetLog

@@ -28,8 +28,9 @@ func (j *Journal) Barrier(done func(error)) error {
 	return nil
 }
 
-// passBarriers serves all waiting barriers with one question to the log. Those
-// that arrive meanwhile need a newer answer.
+// passBarriers is the goroutine that completes barriers. All that are waiting share one request
+// for the log's last batch number. Barriers that arrive during that request need a newer
+// answer, and wait for the next one.
 func (j *Journal) passBarriers() {
 	gather := func() bool {
 		j.asked, j.barriers = append(j.asked, j.barriers...), nil

@@ -15,8 +15,9 @@ import (
 // blockOverheadBytes is about what an empty block takes in the cache.
 const blockOverheadBytes = 1 << 10
 
-// block is the unpacked batches of a range of numbers. A Reader reads nothing else. A block
-// in the cache is parsed, shared and immutable. Any other has one batch, and one reader.
+// block holds the unpacked batches of a range of batch numbers. A Reader reads only through
+// blocks. A block in the cache is parsed, shared and immutable. A block that is read directly
+// from the log has a single batch, and belongs to one reader.
 type block struct {
 	from, next uint64 // it has every stored batch with from <= number < next
 	batches    []blockBatch

@@ -62,9 +62,10 @@ func (j *Journal) syncBucket(urgent bool) error {
 
 // syncLast syncs at a stop.
 //
-// The bucket also notes how far the log is counted. Later messages may expire before a node
-// starts again, and nothing would then tell that they held no events. So this node first
-// stores its last one, and reads it (R2625). The totals do not wait for that.
+// The bucket also records up to which message of the log the totals have counted. Later
+// messages may expire before any node starts again, and nothing would then show that they were
+// only heartbeats. So this node stores its last heartbeat, reads it, and syncs again (R2625).
+// The totals are synced once before that, so that they do not depend on it.
 func (j *Journal) syncLast() {
 	err := j.syncBucket(true)
 	if err == nil && j.Bucket() != nil && j.readFarewell() {
@@ -75,8 +76,8 @@ func (j *Journal) syncLast() {
 	}
 }
 
-// readFarewell ends the log's own messages, and reports whether the follower has read the last.
-// Only the writer calls it, once the journal is closing.
+// readFarewell stops this node's heartbeats with a last one, and reports whether the follower
+// has read that within farewellWait. Only the writer calls it, once the journal is closing.
 func (j *Journal) readFarewell() bool {
 	if j.log.beating == nil {
 		return false

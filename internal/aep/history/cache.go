@@ -18,8 +18,9 @@ const (
 	// minBlocks is how many blocks fit into a small cache.
 	minBlocks = 12
 
-	// A block goes when nobody has read it for blockIdle. After blockLife it goes in any case,
-	// because only a read finds out that the storage has damaged its batches.
+	// A block is evicted when nobody has read it for blockIdle. After blockLife it is evicted in
+	// any case, because damage to its batches is noticed only when they are read from storage
+	// again.
 	blockIdle = 10 * time.Second
 	blockLife = time.Minute
 	// For shortageHold after a shortage of memory, the blocks get 1/shortageShare of their room.
@@ -127,9 +128,11 @@ func (c *cache) find(number uint64, now time.Time) (b *block, t trims, loading <
 	return e.block, c.trims, nil
 }
 
-// want adds the cost of a direct read of a number to the demand for its range. Once that
-// has reached loadAfterReads times the whole range's, it reserves the uncached part around the
-// number. The caller must then load that part, which ends before next, and call finish.
+// want records that a reader has read batch number directly from the log, at some cost, and
+// decides whether its range is worth caching. It is once the direct reads add up to
+// loadAfterReads times the cost of the whole range. want then reserves and returns an entry for
+// the uncached part around number. The caller must load that part, which ends before next, and
+// call finish.
 func (c *cache) want(r blockRange, number uint64, cost int, fleet string) (e *cacheEntry, next uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -230,8 +233,9 @@ func (c *cache) dropBlocks(which func(*block) bool) {
 	c.dropLocked(func(e *cacheEntry) bool { return e.block != nil && which(e.block) })
 }
 
-// erase drops the blocks with events of the sessions that records delete. Call it after
-// the index has the markers, so that a load which ends later finds them there.
+// erase drops the cached blocks that have events of a session which one of the records deletes.
+// Call it after the index has those deletions, so that a block whose load ends later is checked
+// against them.
 func (c *cache) erase(records []Record) {
 	for i := range records {
 		if records[i].Kind != KindDelete {

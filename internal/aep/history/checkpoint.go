@@ -67,8 +67,9 @@ type Part struct {
 	Last  bool   // it ends the save, and has the mark
 	Whole bool   // the save has all items, not only those that have changed
 
-	// Number is the mark's: the save covers the log up to this batch. Items may be newer:
-	// each reflects at least the batches up to From, and none a batch above AsOf.
+	// Number is the batch that the checkpoint's mark will name: the save covers the log up to
+	// there. The part's items may be newer. Each includes at least the batches up to From, and
+	// none includes a batch above AsOf.
 	Number, From, AsOf uint64
 	// Deleted is the last batch with a deletion marker since the previous save, or 0.
 	Deleted uint64
@@ -104,9 +105,9 @@ type Checkpoints interface {
 	Save(ctx context.Context, p Part) error
 }
 
-// Catalog is Checkpoints whose summaries and segments are read when they are needed, so
-// Load leaves them out. It changes items in place: a part shows at once. Its Log drops
-// no batch above the mark, but asks for a save first.
+// Catalog is a checkpoint store whose summaries and index segments are read on demand, so Load
+// leaves them out. It changes items in place, so each part of a save is visible at once. Its
+// Log does not trim a batch that the checkpoint does not cover yet, but asks for a save first.
 type Catalog interface {
 	Checkpoints
 	// Clear removes all items but those of usage, and begins a checkpoint with a new ID.

@@ -16,8 +16,9 @@ const (
 	maxCommitBytes = 4 << 20
 )
 
-// A commit takes at most these fractions of the live window and of the log. All of it reaches
-// the readers at once, and must not push out what they have not read.
+// A commit takes at most these fractions of the live window (the recent events in memory) and
+// of the log's size. A commit's events all arrive at once, and must not push out events that
+// readers have not read yet.
 const (
 	liveWindowShare = 8
 	logShare        = 16
@@ -99,8 +100,8 @@ func (c *commit) isAppliedLocked(now *Stats) bool {
 	if len(c.batches) == 0 || c.batches[len(c.batches)-1].applied {
 		return true
 	}
-	// A number that was passed before the batch existed belongs to a new log,
-	// which the follower is about to notice.
+	// If the follower had passed the commit's batch number before the commit began, the log has
+	// been replaced and numbers its batches anew. The follower is about to notice that.
 	sameLog := c.resets != c.before.Resets || c.last > c.before.Applied
 	return c.stored && c.resets == now.Resets && sameLog && now.Applied >= c.last
 }
@@ -150,8 +151,9 @@ func bySize(a, b fleetPart) int { return cmp.Compare(a.size.bytes, b.size.bytes)
 
 // arrange returns the records of each of the commit's batches.
 //
-// Applying and matching a large commit takes milliseconds. So there the fleets with least go
-// first, and within a fleet its questions: they then wait only for the append.
+// Applying and matching a large commit takes milliseconds. So in a large commit, the fleets
+// with the fewest bytes go first, and within a fleet its questions. Those then wait only for
+// the append, and not for the other events.
 func (c *commit) arrange(byFleet bool, state State) [][]Record {
 	parts := groupByFleet(c.waiters)
 	most := slices.MaxFunc(parts, bySize).size
@@ -181,8 +183,9 @@ func (c *commit) arrange(byFleet bool, state State) [][]Record {
 
 // cutIntoBatches joins the records of submissions, in order, and never divides one.
 //
-// Transient records that the log does not take need no room in a batch. So they never begin
-// one in the middle of a fleet's part, where they could not be applied in order.
+// Transient records count as size 0 if the log does not store them. So they never start a new
+// batch in the middle of a fleet's records: such a batch might have nothing to store, and could
+// not be applied in order.
 func cutIntoBatches(waiters []*waiter, count int, byFleet, carriesTransient bool) (batches [][]Record) {
 	room := make([]Record, 0, count)
 	bytes := 0

@@ -37,8 +37,9 @@ type Cursor struct {
 	// Check is a hash of the batch's id, or 0 if the batch is damaged. A hash of its
 	// bytes would not do, because a deletion rewrites them.
 	Check uint32
-	// Log is a hash of the boot id. It decides only where Check cannot: a cursor
-	// whose batch has survived a restore is still valid.
+	// Log is a hash of the log's boot id. It is used only if Check cannot decide, as when the
+	// batch is gone. A cursor whose batch has survived a restore is still valid, although the
+	// boot id has changed.
 	Log   uint32
 	Kind  CursorKind
 	Whole bool // nothing of the batch is left

@@ -19,9 +19,10 @@
 // there (saver.go), and a start reads only the batches that follow (resume.go). The sink
 // gets all that it needs for that in one [Start].
 //
-// A save does not stop the journal (encode.go), so an item may be newer than the checkpoint's mark.
-// Whoever loads an item must therefore cut it back, or skip what it already has. Package
-// derived has the design, with examples.
+// A save does not stop the journal (encode.go), so an item may be newer than the checkpoint's
+// mark, the batch up to which it is complete. Code that loads an item must therefore roll it
+// back to the mark, or skip the events that it already has. Package derived has the design,
+// with examples.
 //
 // A [BucketLog] has a [Bucket] beside it, for items that must outlast the log. The Journal
 // has its sink sync with that on a goroutine of its own (bucketsync.go).

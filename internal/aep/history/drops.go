@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// FleetLog is a Log that keeps each fleet's events in batches of their own, and drops
-// those of the fleet that holds most (R1810). Its numbers grow by one, so a number
-// without a batch is a hole.
+// FleetLog is a Log that keeps each fleet's events in separate batches. When it is full, it
+// drops the oldest batches of the fleet that uses the most space (R1810). Its batch numbers are
+// consecutive, so a missing number is a hole that retention has made.
 type FleetLog interface {
 	MultiLog
 	// AppendWork returns how much of the latest append's time was work, and not a wait for the

@@ -22,8 +22,8 @@ func (j *Journal) fillPart(p *Part, keys []ItemKey, size partSize) []ItemKey {
 			keys, bytes = j.encodeRun(p, keys, bytes, size)
 		}
 	}
-	// An event reaches its summary before the totals. Once its batch is over, the totals have
-	// whatever those summaries have (HISTORY-4).
+	// An event is added to its summary before the totals. So wait until the current batch has
+	// been applied: the totals then include all that the encoded summaries do (HISTORY-4).
 	j.betweenBatches(j.deriver.SettleUsage)
 	p.Items = append(p.Items, j.totalsFor(p, len(keys) == 0)...)
 	j.betweenBatches(func() {
@@ -66,9 +66,10 @@ func (j *Journal) encodeRun(p *Part, keys []ItemKey, bytes int, size partSize) (
 
 // totalsFor returns the totals that go into a part.
 //
-// A start may find any part of a catalog without the next one, so each needs totals that are as
-// new as its summaries (HISTORY-4). Those of their own fleets are enough. On a busy node every
-// fleet's totals change between two parts, and encoding them all took as long as applying the events.
+// With a catalog, each part of a save is visible at once, and a crash may keep the next from
+// being written. So each part needs totals that are as new as its summaries (HISTORY-4). Only
+// the totals of those summaries' fleets are included: on a busy node, every fleet's totals
+// change between two parts, and encoding them all takes as long as applying the events.
 func (j *Journal) totalsFor(p *Part, isLast bool) (totals []Item) {
 	switch {
 	case j.log.catalog == nil && !isLast:

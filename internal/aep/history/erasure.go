@@ -12,8 +12,9 @@ import (
 type Erasure struct {
 	Batch  uint64 // of the marker, which has the batch to itself
 	Millis int64  // when that was stored
-	// LatestMillis is a time after which no earlier batch was stored, by any writer's clock.
-	// It tells those from the batches of a later log, which uses their numbers again.
+	// LatestMillis is the latest time of any batch before the erasure, by any writer's clock. It
+	// distinguishes those batches from the batches of a replacement log, which uses the same
+	// numbers again.
 	LatestMillis int64
 }
 

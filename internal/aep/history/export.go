@@ -64,8 +64,9 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 	})
 }
 
-// scan visits the placed records of a log in this state. A trim that overtakes it is a
-// gap if it concerns one of the fleets, or any if none is named, and not only erased events.
+// scan visits the records of a log in this state, each with its place set. If retention removes
+// batches before scan reaches them, it calls gap, unless they held only other fleets' events or
+// erased ones. An empty fleets means all fleets.
 func scan(ctx context.Context, log Source, state State, fleets []string, erased Erasures, gap func(Gap, uint64), visit func(*Record) error) error {
 	var records []Record
 	for next := max(state.First, 1); next <= state.Last && ctx.Err() == nil; {

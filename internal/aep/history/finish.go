@@ -43,8 +43,9 @@ func (j *Journal) outcomeLocked() (*commit, error) {
 	case c.isAppliedLocked(&j.stats):
 		return c, nil
 	case c.final && c.resets != j.stats.Resets:
-		// A recovery began in the middle of it, and did not have the rest. A repeat could come
-		// after the next commit, so its submitters must send their events again.
+		// A recovery began while the commit was being applied, and did not find the rest of it.
+		// Appending it again could put it after the next commit, so its submitters must resend
+		// their events instead.
 		return c, ErrReplaced
 	}
 	return nil, nil

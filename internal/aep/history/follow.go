@@ -145,9 +145,9 @@ func (f *follower) receiveOwn(parts [][]byte) *batch {
 	return nil
 }
 
-// passHole goes on after batches that were dropped before they were read. Only their
-// fleets have a loss, unless a deletion may be among them (R1815), or the checkpoint
-// makes up for them.
+// passHole continues after batches that retention dropped before they were read, and reports
+// the loss for their fleets. It fails with ErrLost instead, which starts a recovery, if a
+// deletion may be among them (R1815), or if another relay's checkpoint has their events.
 func (f *follower) passHole(h Hole) error {
 	if missed := h.Drops.deletions(0); missed >= h.From && missed > f.erasedTo {
 		return ErrLost
@@ -169,8 +169,9 @@ func (f *follower) passHole(h Hole) error {
 	return nil
 }
 
-// isSavedAhead reports whether another relay has saved what it derived from a hole. If this
-// one went on without that, its next save would replace it with less (R2605).
+// isSavedAhead reports whether another relay has saved a checkpoint that includes events in a
+// hole. If this relay went on without loading it, its next save would replace that checkpoint
+// with a less complete one (R2605).
 func (f *follower) isSavedAhead(h Hole) bool {
 	if f.log.catalog == nil || !f.saves {
 		return false

@@ -31,9 +31,9 @@ type Want struct {
 	dropped   uint64 // the fleet has nothing left up to here
 }
 
-// Gather passes the events up to a batch to those that want them, the newest first. Its
-// work follows what they take, not the log's size. damaged is told of each unreadable
-// batch on the way. A Deriver calls it in Open.
+// Gather reads the events of some sessions, from the batch upTo backwards, and passes each to
+// its session's Want. The work depends on how many events are taken, not on the log's size.
+// damaged is called for each unreadable batch on the way. A Deriver calls Gather in Open.
 func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damaged func()) error {
 	byKey := make(map[sessionKey]*Want, len(wants))
 	for _, w := range wants {
@@ -42,7 +42,8 @@ func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damage
 		byKey[sessionKey{w.Fleet, w.Session}] = w
 	}
 	// A quiet session's events lie far apart, and in a cluster each read takes a round trip. So
-	// several reads go at once. Their number doubles until one turns out to be unwanted.
+	// several reads run at once. Their number doubles each round, and goes back to 1 when a read
+	// turns out to have been unnecessary.
 	reads := 1
 	for first := max(j.First(), 1); ; {
 		wants = slices.DeleteFunc(wants, func(w *Want) bool { return w.high < first || w.high <= w.dropped })
@@ -166,8 +167,9 @@ func (j *Journal) gatherRun(run batchRun, wants map[sessionKey]*Want, damaged fu
 	return nil
 }
 
-// leadsFor returns, in order, the batches that may be wanted from low on. That is
-// where the segment begins that has the highest of them.
+// leadsFor returns, in order, the batches that may hold wanted events, among those of one
+// segment of the index: the one with the highest batch that is still wanted. low is where that
+// segment begins.
 func (x *index) leadsFor(wants []*Want) (low uint64, leads []lead) {
 	var high uint64
 	for _, w := range wants {

@@ -17,15 +17,16 @@ import (
 //	group  = version:1 writer:8 serial:8 unixNanoseconds:8 s2(record...)
 //	record = kind:1 position:uvarint fleet session text
 //
-// Fixed numbers are big-endian; each string follows its length as a uvarint.
-// Writer and serial identify the batch. Position is the record's place in the
-// batch, whose transient and durable records go into separate groups. A text that
-// is too long for one group is cut into pieces, marked in the kind's high bits. A position
-// has as many needless bytes as the value of the record's Stamp; any reader decodes it.
+// Fixed-size numbers are big-endian; each string follows its length as a uvarint. Writer and
+// serial identify the batch. Position is the record's index in the batch, which is needed
+// because transient and durable records go into separate groups. A text that is too long for
+// one group is split into pieces, marked in the kind's high bits. The record's Stamp is encoded
+// as that many redundant bytes at the end of the position's uvarint, which every release
+// decodes to the same position.
 const Version = erasureVersion
 
-// Both versions have that layout. Only a group with a KindErase has the second, so that
-// older relays stop there, and nowhere else.
+// Both versions have the same layout. Only a group that erases a fleet has the second, so that
+// an older relay stops at an erasure, which it could not honor, and nowhere else.
 const (
 	plainVersion   = 1
 	erasureVersion = 2
@@ -63,8 +64,9 @@ const (
 // IsMarker reports whether records of this kind remove earlier ones.
 func (k Kind) IsMarker() bool { return k == KindDelete || k == KindErase }
 
-// Stamp says which attributes the relay that admitted an event has written or removed, so
-// that they are true. The values are stored.
+// Stamp says which of an event's attributes were set or removed by the relay that admitted it.
+// Only those can be trusted, since a publisher could have written the others. The values are
+// stored.
 type Stamp uint8
 
 // The stamps.

@@ -40,9 +40,10 @@ const (
 // session, which sessions are deleted, and where a time begins. The follower
 // builds it as it reads. Any goroutine.
 //
-// With a Catalog, full segments are read from there. Otherwise, at its bound, it forgets
-// the sessions of the oldest batches, which readers then scan.
-// A deletion is kept until its marker is trimmed, with all that it hides.
+// With a Catalog, full segments leave memory and are read from there on demand. Without one,
+// the index forgets which sessions the oldest batches hold when it reaches its memory limit,
+// and readers then scan those batches. A deletion is remembered until its marker is trimmed, by
+// which time the events that it hides are gone too.
 type index struct {
 	// Immutable after construction.
 	plan        memory.Plan
@@ -287,9 +288,9 @@ func (x *index) segmentFrom(batch uint64) (s segment, found, known bool) {
 	return s, found, batch >= x.floor
 }
 
-// next returns the first batch from a number on that may hold one of the
-// sessions, or 0 if there is none. Where the index does not reach, that is any batch,
-// and known is false.
+// next returns the first batch from a number on that may hold one of the sessions with these
+// hashes, or 0 if there is none. If the index does not cover that number, any batch may: it
+// then returns from, and known is false.
 func (x *index) next(hashes []uint32, from uint64) (batch uint64, known bool) {
 	for at, paged := from, 0; ; {
 		s, found, known := x.segmentFrom(at)

@@ -18,8 +18,9 @@ const (
 	readCostBytes = 32 << 10
 	// trimsValid is how long readers of the cache share one answer about retention.
 	trimsValid = 10 * time.Millisecond
-	// trimsRest is how many times as long as it took an answer is valid in any case. A cluster may
-	// append more often than it can answer, and every job would then wait for it.
+	// trimsRest makes an answer about retention valid for at least this many times as long as
+	// the request took. A cluster may append more often than it can answer, and every job would
+	// otherwise wait for a new answer.
 	trimsRest = 4
 )
 
@@ -54,8 +55,9 @@ func (j *Journal) ShrinkCache() (freed bool) {
 	return j.cache.shrink()
 }
 
-// load fills an entry that the cache has reserved. It does not give way to other fleets,
-// whose readers may be waiting for it in their own turns.
+// load reads and parses the block for an entry that the cache has reserved. Unlike other reads,
+// it does not yield to other fleets' jobs, because their readers may be waiting for this very
+// block.
 func (j *Journal) load(ctx context.Context, e *cacheEntry, next uint64) error {
 	var b *block
 	var t trims

@@ -105,8 +105,9 @@ func (j *Journal) Lists(session string, high uint64) bool {
 	return known && batch >= max(j.First(), 1)
 }
 
-// previous returns the last batch up to a number that may hold a session, or one below
-// low. Where the index does not reach, that is any batch, and known is false.
+// previous returns the last batch up to the number to that may hold a session, or a number
+// below low if there is none. Where the index does not reach, any batch may hold it, and known
+// is false.
 func (x *index) previous(session string, low, to uint64) (batch uint64, known bool) {
 	hash := uint64(hashOf(session))
 	for paged := 0; to >= max(low, 1); {

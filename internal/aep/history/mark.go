@@ -18,8 +18,9 @@ const ledgerFleets = 4
 
 var markKey = ItemKey{Kind: ItemMark}
 
-// mark says for which place in the log a checkpoint is valid, and holds the state that is
-// too small for items of its own. Other items may be newer than it, never older.
+// mark is the checkpoint's item that says up to which batch of the log the checkpoint is
+// complete. It also holds the state that is too small for items of its own. Other items may be
+// newer than the mark, but never older.
 type mark struct {
 	checkpointID uint64
 	number       uint64 // the last batch that it covers
@@ -32,8 +33,9 @@ type mark struct {
 
 	sink []byte // from Deriver.Cut
 
-	// hasErasures adds a field that version 1.2.0 takes for damage. That one then reads the whole
-	// log and stops at the marker, instead of starting beyond it and serving the erased events.
+	// hasErasures adds a field to the stored mark that release 1.2.0 treats as damage. That
+	// release then reads the whole log and stops at the erasure's marker, instead of starting
+	// after it and serving the erased events.
 	hasErasures bool
 }
 

@@ -136,8 +136,9 @@ func (p *page) rangeOf(number uint64) blockRange {
 	return p.j.index.rangeOf(number, p.applied, p.j.cache.blockTextBytes())
 }
 
-// read reads the log within a range, and loads the range's block if enough readers have done
-// so. One reader counts for one read of the whole range at most, so it loads nothing by itself.
+// read reads batches directly from the log, within the range r. It adds the cost to the demand
+// for that range, and loads the range into the cache once the demand is high enough. One reader
+// adds at most the cost of reading the range once, so a lone reader never causes a load.
 func (p *page) read(r blockRange, from, to uint64, maxBytes int) (Slice, error) {
 	slice, err := p.j.read(p.ctx, from, to, maxBytes)
 	if err != nil {

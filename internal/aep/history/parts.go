@@ -90,7 +90,7 @@ func (u *unpacker) unpack(parts [][]byte) (records []Record, err error) {
 	return u.records, err
 }
 
-// joinPieces reassembles cut records, and drops those that lost a piece to
+// joinPieces reassembles split records, and drops those that lost a piece to
 // expiry or deletion.
 func joinPieces(records []Record) []Record {
 	whole := records[:0]

@@ -15,9 +15,10 @@ const (
 
 // partSize is the size of the parts of one save. The zero value is the smallest.
 //
-// A catalog syncs each part, so small parts on a slow disk would leave the CPU idle. So a
-// part grows by as much work as it has waiting. It stays small if a batch has come since the part
-// before: commits then use the CPU, and larger parts would delay them and their questions.
+// A catalog syncs each part to disk, so small parts on a slow disk would leave the CPU idle. A
+// part therefore grows until its work takes about as long as its wait for the disk. It stays
+// small if a batch was applied since the previous part: commits then use the CPU, and larger
+// parts would delay them and the questions in them.
 //
 // The shortest wait counts. A larger part takes longer to sync, and must not make the next
 // one larger still.

@@ -2,8 +2,9 @@ package history
 
 import "sort"
 
-// pass moves the reader through a block, until the page is full. It takes one step for each
-// run of intact batches, so a block with nothing for the reader costs a lookup in its postings.
+// pass moves the reader through a block, until the page is full. It handles each run of intact
+// batches in one step, so a block with nothing for the reader costs only one lookup in the
+// block's inverted index.
 func (p *page) pass(b *block, t trims) {
 	var chosen candidates
 	for !p.ended && p.next < b.next {

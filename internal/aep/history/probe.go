@@ -15,10 +15,11 @@ const (
 
 // waitProbe tells how much of an append's time is a fixed wait, for a log that cannot say.
 //
-// The admission window follows that wait, so a wait that grew with the commit would feed on
-// itself. A single NATS server syncs each message of an append: counted whole, commits grew to
-// 60 ms on a disk that syncs in 2 ms. So only commits of one batch measure the wait, and a
-// busy node makes one now and then, much as TCP's BBR does. Owned by the writer.
+// The admission window is sized by that wait. If the measured wait grew with a commit's size,
+// larger commits would widen the window, which would make commits larger still. A single NATS
+// server syncs each message of an append, so if the whole time counted as a wait, commits would
+// grow to 60 ms on a disk that syncs in 2 ms. So only commits of one batch measure the wait,
+// and a busy node makes one now and then, much as TCP's BBR does. Owned by the writer.
 type waitProbe struct {
 	small []time.Duration // how long the latest small commits took, oldest first
 	large int             // commits since the last of them

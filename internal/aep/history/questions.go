@@ -5,8 +5,9 @@ import "slices"
 // maxQuestionsAhead is how many of one fleet's questions may pass other events for one commit.
 const maxQuestionsAhead = 16
 
-// Origin says where a submission comes from, so that a question can pass the events of others.
-// The zero value is that of routine events which only their sessions tie to earlier ones.
+// Origin says where a submission comes from, so that a question can overtake the events of
+// other senders. The zero value describes routine events, which need to stay in order only
+// within their sessions.
 type Origin struct {
 	// Sender is the connection, if its earlier submissions may still be waiting. It must be comparable.
 	Sender any
@@ -14,9 +15,10 @@ type Origin struct {
 	Awaited bool
 }
 
-// splitOffQuestions divides one fleet's submissions. ahead has its first questions, and all
-// that must stay before them: the earlier submissions of the same sender or session, and in
-// turn those of theirs. Both lists keep their order. Nothing passes a marker.
+// splitOffQuestions divides one fleet's submissions into those that should go first and the
+// rest. ahead has the first few questions, and all that must stay before them: the earlier
+// submissions of the same sender or session, and so on for those. Both lists keep their order.
+// Nothing overtakes a deletion or an erasure.
 func splitOffQuestions(waiters []*waiter) (ahead, rest []*waiter) {
 	end, questions := 0, 0
 	for i, w := range waiters {
@@ -53,10 +55,11 @@ func splitOffQuestions(waiters []*waiter) (ahead, rest []*waiter) {
 	return ahead, append(rest, waiters[end:]...)
 }
 
-// promoteQuestions reorders a queue that is longer than a commit, so that the next commit has
-// each fleet's first questions. They get half of it, the fleets that need least first. The
-// oldest submission stays first, so that even the largest has its turn. It returns how many
-// submissions are now in front: that one, and those that have moved.
+// promoteQuestions reorders a queue that does not fit into one commit, so that the next commit
+// has each fleet's first questions. They may fill half of the commit, beginning with the fleets
+// that need the least room. The oldest submission stays first, so that even a very large one is
+// not starved. It returns how many submissions are now at the front: the oldest, and those that
+// were moved.
 func promoteQuestions(queue []*waiter, limit commitSize) (front int) {
 	if marker := slices.IndexFunc(queue, (*waiter).deletes); marker >= 0 {
 		queue = queue[:marker]

@@ -157,9 +157,10 @@ func readMark(start Start) (*mark, error) {
 	return m, nil
 }
 
-// checkContinues makes sure that the log has all deletions that follow a mark, and can say
-// whose events it lacks. It asks for the state again, because another relay may have saved
-// the mark since the last time.
+// checkContinues checks that recovery can go on from a checkpoint's mark: the log must be the
+// same one, and still have every deletion after the mark. It returns which fleets' batches the
+// log has dropped. It reads the log's state again, because another relay may have saved the
+// mark since the state was last read.
 func (f *follower) checkContinues(m *mark) (*Drops, error) {
 	state, err := f.cfg.Log.State(f.ctx)
 	if err != nil {

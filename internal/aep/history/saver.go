@@ -155,8 +155,9 @@ func (j *Journal) awaitSave() {
 	}
 }
 
-// saveLast saves at a stop. The store may then ask for a mark that covers that save's own
-// messages, which this relay must first have read.
+// saveLast saves a checkpoint at a stop. A cluster's log may then ask for a second save, whose
+// mark also covers the messages of the first. saveLast waits briefly, so that this relay has
+// read those.
 func (j *Journal) saveLast() {
 	store := j.log.checkpoints
 	if store == nil {
@@ -273,8 +274,9 @@ func (j *Journal) discardLocked() {
 	j.deriver.Discard()
 }
 
-// saveLocked cuts the state between two batches, and then saves the items while the
-// journal goes on. Each is encoded when its turn comes, and the mark comes last.
+// saveLocked saves a checkpoint. Between two batches, it captures the mark and the keys of the
+// items to save. It then encodes and stores the items part by part while the journal goes on,
+// and stores the mark last.
 func (j *Journal) saveLocked(whole bool) error {
 	s := &j.saver
 	m := mark{checkpointID: s.checkpointID, number: j.Stats().Applied}
@@ -341,8 +343,9 @@ func (j *Journal) noteSaved(items []Item) {
 	}
 }
 
-// compare orders the keys of a save. Neighbours share a page of a catalog. Totals come first:
-// if the save ends early, the next start does not give them the events that a summary has.
+// compare orders the keys of a save, so that consecutive items share database pages in a
+// catalog. Totals of usage come before summaries. A replay skips the events that a saved
+// summary has, so if the save ended early, totals that came later would never get them.
 func (k ItemKey) compare(other ItemKey) int {
 	if k.Kind.IsUsage() != other.Kind.IsUsage() {
 		if k.Kind.IsUsage() {

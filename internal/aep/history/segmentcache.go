@@ -39,8 +39,8 @@ func (c *segmentCache) fill(s *segment) bool {
 	return true
 }
 
-// add makes room at random. Searches pass the segments in order, so dropping the least
-// recently used one would always drop the one that is needed next.
+// add caches a segment, and evicts random ones to make room. Searches go through the segments
+// in order, so evicting the least recently used would always evict the one that is needed next.
 func (c *segmentCache) add(s *segment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,15 +14,16 @@ const recordCost = 512
 // SharedWait is how long a submission of EnqueueShared may wait for others (R1910).
 const SharedWait = 25 * time.Millisecond
 
-// sharedEnoughBytes ends that wait. It leaves room for what comes until the writer has
-// woken, which would otherwise overflow the batch and need a commit of its own.
+// sharedEnoughBytes is the size of the queue at which a commit starts without waiting for
+// SharedWait. It is less than a full batch, to leave room for what arrives until the writer
+// wakes. That would otherwise overflow the batch, and need a commit of its own.
 const sharedEnoughBytes = maxBatchBytes * 7 / 8
 
 // waiter is a submission or a barrier.
 type waiter struct {
 	Origin
-	// Those of the first record. The writer scans the whole queue for them before each commit,
-	// and would miss the processor's cache for each record.
+	// The kind and fleet of the first record, copied here. The writer scans the whole queue for
+	// them before each commit, and reading each record would cost a cache miss.
 	kind  Kind
 	fleet string
 
@@ -148,8 +149,9 @@ func (j *Journal) submit(w *waiter, mayWait bool) error {
 	return nil
 }
 
-// Flush starts a commit unless one is being written. It does not wait. If Enqueue did
-// this, a burst's first event would go alone, and cost every consumer a write.
+// Flush starts a commit unless one is being written. It does not wait. Enqueue leaves this to
+// its caller, because otherwise the first event of a burst would be committed alone, and cost
+// every consumer an extra write.
 func (j *Journal) Flush() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -181,8 +183,8 @@ func (j *Journal) expireIn(d time.Duration) {
 	}
 }
 
-// expire fails the waiters whose time is up. Those in a commit keep their budget,
-// because that is repeated until its outcome is known.
+// expire fails the waiters whose deadline has passed. Those that are already in a commit keep
+// their memory charged to the budget, because the commit is retried until its outcome is known.
 func (j *Journal) expire() {
 	j.mu.Lock()
 	j.expiry = nil

@@ -162,8 +162,9 @@ func (w *writer) store(c *commit) error {
 	return w.appendUntilKnown(c, packed)
 }
 
-// markLastBatches chooses the batches for which the loops wait until the commit's end. One
-// wake-up then serves all fleets of a small commit, and a question waits for few events.
+// markLastBatches marks the last batches of a commit, about half a batch's bytes, so that
+// applying them does not wake the event loops; the end of the commit does. One wake-up then
+// serves all fleets of a small commit, and a question is delayed by only a few events.
 func markLastBatches(batches []*batch, packed []NewBatch) {
 	following := 0
 	for i := len(batches) - 1; i >= 0 && following < maxBatchBytes/2; i-- {

@@ -27,8 +27,8 @@ func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uin
 	return l.AppendEach(ctx, []history.NewBatch{{ID: id, Parts: parts}})
 }
 
-// CommitBytes implements history.MultiLog. It leaves half of the messages of an atomic batch
-// to those that are not full.
+// CommitBytes implements history.MultiLog. It allows for only half of the messages that an
+// atomic batch may have, because many messages are not full.
 func (l *Log) CommitBytes() int64 { return l.maxPartBytes.Load() * maxParts / 2 }
 
 // AppendEach tries once to store the batches, as one atomic batch of NATS. Each message
@@ -60,13 +60,14 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (uint6
 	return ack.Sequence, nil
 }
 
-// locate asks for the number of the message that has id. The refusal of a repeated
-// batch has no number, but the answer to a single duplicate does.
+// locate finds the number of the stored message that has id. When NATS refuses a repeated
+// atomic batch, it does not give the number, but it does for a single duplicate message. So
+// locate publishes a probe with that id.
 //
-// A stream that lacks id must neither store the probe nor remember its id. Its
-// invalid rollup ensures both. An expected sequence would not do, because a single
-// server checks it before the id; nor would an expected id, which a replicated
-// stream checks after it has recorded the new one.
+// If the stream does not have id, it must neither store the probe nor remember its id. The
+// probe's invalid rollup header ensures both. An expected sequence number would not work,
+// because a single server checks it before the id. Nor would an expected id, which a replicated
+// stream checks only after it has recorded the new one.
 func (l *Log) locate(ctx context.Context, id string) (jetstream.PubAck, error) {
 	probe := newProbe(l.subject())
 	probe.Header.Set(jetstream.MsgIDHeader, id)
@@ -77,8 +78,9 @@ func (l *Log) locate(ctx context.Context, id string) (jetstream.PubAck, error) {
 	return ack, nil
 }
 
-// checkSize refuses a commit that has too many parts or would fill the stream. NATS would
-// acknowledge the latter, and then trim all earlier batches and this one's head.
+// checkSize refuses a commit that has too many parts, or would take over half of the stream.
+// NATS would acknowledge a commit that fills the stream, and then trim all earlier batches and
+// the beginning of this one.
 func (l *Log) checkSize(batches []history.NewBatch) error {
 	var parts int
 	var size int64
@@ -100,9 +102,9 @@ func (l *Log) checkSize(batches []history.NewBatch) error {
 	return nil
 }
 
-// newCommit returns a message for each part, and the index of the one to carry
-// the id. That is a durable one if possible, because a server that restarts
-// recovers the ids from its messages.
+// newCommit returns a message for each part of the batches, and the index of the message that
+// should carry the commit's id. It prefers a message that does not expire, because a server
+// that restarts recovers the known ids from its stored messages.
 func (l *Log) newCommit(batches []history.NewBatch) (messages []*nats.Msg, named int) {
 	for _, b := range batches {
 		messages = append(messages, l.newBatch(b.Parts)...)

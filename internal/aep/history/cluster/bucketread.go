@@ -92,8 +92,9 @@ func (b *bucket) mayContinue(info *jetstream.StreamInfo) bool {
 	return hasAllErasures && info.State.LastSeq >= b.position
 }
 
-// isUnchanged reports whether the stream is as at the last Read, and should be: if this
-// node has written since, it was restored.
+// isUnchanged reports whether the bucket's stream is the same as at the last Read, so that
+// there is nothing to read. If this node has written since, a stream that looks the same must
+// have been restored from a backup, and does not count as unchanged.
 func (b *bucket) isUnchanged(now jetstream.StreamState) bool {
 	before := b.lastRead.State
 	return !b.hasWritten && now.LastSeq == before.LastSeq && now.Msgs == before.Msgs && now.LastTime.Equal(before.LastTime)
@@ -101,9 +102,10 @@ func (b *bucket) isUnchanged(now jetstream.StreamState) bool {
 
 // readChanges returns the heads that follow the last Read, and some before them.
 //
-// A restored stream keeps its identity, and others may have written it past this node's
-// position since. So the read goes back to the newest known head that nobody has replaced.
-// If that one is still there, so is everything older.
+// A stream that was restored from a backup keeps its identity, and other nodes may since have
+// written past this node's position. To detect that, the read starts at the newest head that
+// this node knows and that nobody has replaced. If that head is still there, so is everything
+// older.
 func (b *bucket) readChanges(ctx context.Context, last uint64) (found heads, restored bool, err error) {
 	for from := b.position + 1; ; {
 		found, err = b.readHeads(ctx, from, last)
@@ -123,8 +125,9 @@ func (b *bucket) readChanges(ctx context.Context, last uint64) (found heads, res
 	}
 }
 
-// contradicts reports whether the heads from a number on cannot have come from those that
-// this node knows.
+// contradicts reports whether the heads that were read, from a message number on, are
+// inconsistent with those that this node remembers. That means that the bucket was restored
+// from a backup.
 func (b *bucket) contradicts(found heads, from uint64) bool {
 	for key, head := range found {
 		if head.number <= b.position && !b.known[key].is(revisionOf(head)) {

@@ -13,8 +13,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// This file finds room for erasures. Totals leave a reserve free (R3940). If that is gone,
-// because a node of 1.3.0 has taken it, the markers of erased items make room (R3941).
+// This file makes sure that a fleet's erasure can be written to a full bucket. Totals leave a
+// reserve free for that (R3940). If a node of release 1.3.0 has used up the reserve, the delete
+// markers of removed items are dropped to make room (R3941).
 //
 // Erasing an item frees little by itself, since its marker is nearly as large as a small
 // item. And a replicated stream at its limit refuses even a message that replaces a larger one.
@@ -71,8 +72,9 @@ func growth(key string, packedBytes, chunkBytes int, old message) int64 {
 	return int64(packedBytes - len(old.data))
 }
 
-// takeRoom refuses growth that would reach into the reserve, except an erasure's. The estimate
-// never credits what is freed, so it asks the leader before it refuses.
+// takeRoom accounts for a write that grows the bucket by bytes. It refuses one that would use
+// the reserve, unless the item is an erasure. The estimate of the free room never counts what
+// has been freed, so it gets the real size from the stream's leader before it refuses.
 func (b *bucket) takeRoom(ctx context.Context, kind history.ItemKind, bytes int64) error {
 	if bytes <= 0 {
 		return nil
@@ -91,8 +93,9 @@ func (b *bucket) takeRoom(ctx context.Context, kind history.ItemKind, bytes int6
 	return nil
 }
 
-// writeInPlaceOfMarkers repeats a write that has failed for lack of room, and drops a marker
-// before each attempt. A node that misses a marker reads everything before it changes that item.
+// writeInPlaceOfMarkers retries a write that has failed for lack of room, and drops one delete
+// marker before each attempt. That is safe: a node that has missed a marker finds a mismatch
+// when it next writes that item, and then reads the whole bucket again.
 func (b *bucket) writeInPlaceOfMarkers(ctx context.Context, it history.Item, err error) error {
 	drops := 0
 	for key, r := range b.known {

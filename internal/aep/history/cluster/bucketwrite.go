@@ -81,8 +81,10 @@ func (b *bucket) write(ctx context.Context, it history.Item) error {
 	return nil
 }
 
-// checkHead returns an item's head if this node may replace it. The compare-and-set alone
-// would not do: a restored bucket uses numbers again, and an acknowledgement can get lost.
+// checkHead reads an item's head, the message that holds or names its data. It returns
+// history.ErrBehind if another node has changed the item since this one saw it. A
+// compare-and-set on the message number alone would not do: a restored bucket uses numbers
+// again, and the acknowledgement of this node's own write can get lost.
 func (b *bucket) checkHead(ctx context.Context, key history.ItemKey) (message, error) {
 	head, err := b.askHead(ctx, key)
 	if errorCode(err) == jetstream.JSErrCodeStreamNotFound {

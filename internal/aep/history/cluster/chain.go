@@ -24,8 +24,9 @@ var (
 	linkBytes  = sumBytes + binary.Size(link{})
 )
 
-// link begins each message of a chain: a whole save, and the later saves of the same
-// node. The fields are stored in this order (R1620).
+// link is the header of each message of a checkpoint's chain. A chain is one full save,
+// followed by the same node's later saves of changes. The fields are stored in this order
+// (R1620).
 type link struct {
 	Version     uint8
 	Last        bool     // the message ends a save

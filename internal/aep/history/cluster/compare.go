@@ -39,8 +39,9 @@ func (f *follower) compare(ctx context.Context) (*jetstream.StreamInfo, error) {
 	return nil, history.ErrReplaced
 }
 
-// markRestore tells readers that pass this place of a gap (R861), and then gives
-// the stream a new identity. All nodes use one id, so the marker is stored once.
+// markRestore handles a stream that was restored from a backup. It appends a marker, at which
+// readers are told of a gap (R861), and then gives the stream a new identity. All nodes use the
+// same message id, so the marker is stored only once.
 func (f *follower) markRestore(ctx context.Context, config jetstream.StreamConfig) error {
 	_, marker := history.Loss()
 	if _, err := f.Append(ctx, "restored-"+f.identity.boot(), marker); err != nil {
@@ -78,8 +79,9 @@ func (f *follower) differs(ctx context.Context, last uint64) (bool, error) {
 	return err == nil && info.State.FirstSeq < f.durable.number, err
 }
 
-// reusedAfter reports whether a new message stands between number and f.next,
-// where f knows only of expired ones.
+// reusedAfter reports whether the stream has a new message between number and f.next, where all
+// that the follower had read has expired. That shows that a restored stream has used those
+// numbers again.
 func (f *follower) reusedAfter(ctx context.Context, number uint64) (bool, error) {
 	if number+1 >= f.next {
 		return false, nil

@@ -100,8 +100,9 @@ func (l *Log) checkAlone() error {
 	return nil
 }
 
-// hearEarlier reads the heartbeats of live nodes that precede the follower's first number.
-// A node that starts from a checkpoint would not know these nodes until their next (R816).
+// hearEarlier reads the recent heartbeats that precede the follower's first message. Otherwise
+// a node that starts from a checkpoint would not know the other live nodes until their next
+// heartbeats (R816).
 func (f *follower) hearEarlier(ctx context.Context, state jetstream.StreamState) error {
 	horizon := state.LastTime.Add(-(silentBeats + 1) * f.cfg.Heartbeat)
 	from := f.next

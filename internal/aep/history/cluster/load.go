@@ -58,8 +58,10 @@ func (l *Log) loadUpTo(ctx context.Context, first, last uint64) (_ []history.Ite
 	return items, s.best, err
 }
 
-// search looks for the end of the best save. A save is stored after the batches that it
-// covers, so the search ends there: it reads about as much as Follow will.
+// search looks for the last message of the save that covers the most of the log. A save is
+// stored after the batches that it covers, so the search can stop once it has gone back to the
+// batch that the best save so far covers. It therefore reads about as much as Follow will
+// replay.
 type search struct {
 	*Log
 	first  uint64 // of the stream

@@ -37,8 +37,8 @@ type Log struct {
 	maxBytes atomic.Int64  // the stream's size limit at the last lookUp; -1 for none
 	// maxPartBytes is the limit on a message's data at the last call of State.
 	maxPartBytes atomic.Int64
-	// shown is the first identity that State has reported since Follow last
-	// returned. The next Follow holds the stream to it.
+	// shown is the stream's identity as State first reported it since Follow last returned. The
+	// next Follow fails if the stream no longer has that identity.
 	shown         atomic.Pointer[identity]
 	duplicateSeen atomic.Pointer[time.Time] // when two streams last stored one heartbeat
 

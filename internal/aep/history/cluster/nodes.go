@@ -51,8 +51,8 @@ type offer struct {
 // Nodes is the list of live nodes, and sends requests to them (R816). Any
 // goroutine.
 //
-// Another node's silence counts only while heartbeats arrive. During an outage
-// nobody's do, and a list that aged by the clock would lose live nodes.
+// Another node counts as silent only for time in which other heartbeats arrive. During an
+// outage of NATS none do, and a list that aged by the clock would drop live nodes.
 type Nodes struct {
 	// Immutable after construction.
 	conn                *nats.Conn
@@ -126,8 +126,9 @@ func (n *Nodes) heard(payload []byte, stored time.Time) {
 	n.known[p.ID] = p
 }
 
-// dropSilentLocked runs at each of our own heartbeats. It also checks the age,
-// because a second recovery adds old heartbeats to uptime again.
+// dropSilentLocked removes the nodes that have missed silentBeats heartbeats. It runs at each
+// of this node's own. It checks the age of a node's last heartbeat as well as the uptime since,
+// because a second recovery reads old heartbeats again, which inflates uptime.
 func (n *Nodes) dropSilentLocked(now time.Time) {
 	for id, p := range n.known {
 		if min(n.uptime-p.heardAt, now.Sub(p.LastBeat)) >= silentBeats*n.interval {

@@ -17,8 +17,9 @@ type permission struct {
 	vital         bool // no node starts without it
 }
 
-// checkPermissions tries each subject that a node uses, because NATS drops a
-// forbidden request in silence (R866). It refuses only what no node starts without.
+// checkPermissions tries each subject that a node uses, because NATS drops a forbidden request
+// without an answer (R866). It fails only for the permissions that a node cannot start without,
+// and warns of the others.
 func (l *Log) checkPermissions() error {
 	denied, err := l.findDenied([]permission{
 		{publishTo, l.subject(), true},

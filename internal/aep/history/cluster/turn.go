@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// minChangeBytes is the least that a save of changes weighs: it costs Load a request.
+	// minChangeBytes is the least size that a save of changes counts as, because even a tiny one
+	// costs Load a request.
 	minChangeBytes = 1 << 10
 	// minOutweighBytes keeps a small checkpoint from being renewed at every save.
 	minOutweighBytes = 64 << 10
 	deletionBeats    = 30 // heartbeats from a whole save to one for a deletion
 	maxBackOffBeats  = 128
 	maxHeads         = 8
-	// A chain is renewed after 1/ageShare of the stream's age limit, or later if its copies
-	// would then take more than 1/copiesShare of the stream.
+	// A chain is replaced by a new full save after 1/ageShare of the stream's age limit, or
+	// later if the full saves would then take more than 1/copiesShare of the stream.
 	ageShare    = 8
 	copiesShare = 16
 	// A stopping node renews it after 1/stopAgeShare, so a rolling restart costs one whole save.
@@ -159,8 +160,9 @@ func (t *turns) continueLocked(due, leaving bool) history.Turn {
 	if due || t.saving || t.own.changes > max(t.latest.WholeBytes, minOutweighBytes) {
 		return history.SaveWhole
 	}
-	// In a long pause, all that precedes the head expires. If the mark does not reach the
-	// head, a start could then not tell whether a deletion was between them.
+	// If the cluster stays down for long, all messages before the chain's first one expire.
+	// Unless the checkpoint covers the log up to that message, a start could then not tell
+	// whether a deletion was among them. So a stopping node saves once more.
 	if leaving && t.latest.Number+1 < t.latest.Head {
 		return history.SaveNow
 	}
@@ -181,10 +183,11 @@ func (t *turns) placeLocked(self string, savers []presence) (ahead int, writerLi
 	return ahead, writerLives
 }
 
-// isUrgentLocked reports whether this node must take over without waiting for the writer. A
-// killed one counts as live for seconds, in which a burst can turn the stream over. So the
-// next two nodes go by bytes: one saves when a third of the stream is left, the other at a
-// sixth. If all did, their saves would be a burst too (R2610).
+// isUrgentLocked reports whether this node must save a checkpoint now, without waiting for the
+// node that normally does. A killed node counts as live for seconds, in which a burst of events
+// can push its checkpoint out of the stream. So the next two nodes in line watch the bytes: the
+// first saves when only a third of the stream's size is left before that happens, the second at
+// a sixth. If all nodes did, their saves would be a burst too (R2610).
 func (t *turns) isUrgentLocked(ahead int, savers []presence, beat time.Duration) bool {
 	if t.maxBytes <= 0 || t.earliest == 0 || ahead > 1 || t.now.Sub(t.underWay) < beat {
 		return false
@@ -195,9 +198,9 @@ func (t *turns) isUrgentLocked(ahead int, savers []presence, beat time.Duration)
 	return t.maxBytes-t.sinceHeadLocked() < t.maxBytes/3>>ahead
 }
 
-// knowsLessLocked reports whether the latest chain has events that the stream had dropped
-// before this node started. If the node kept its state, it would one day save that in the
-// chain's place (R2612).
+// knowsLessLocked reports whether the latest stored checkpoint includes events that the stream
+// had dropped before this node started. The node must then load it. Otherwise it would one day
+// replace that checkpoint with its own, less complete state (R2612).
 func (t *turns) knowsLessLocked(nodes *Nodes) bool {
 	usable := t.latest.Head != 0 && t.latest.Head >= t.first && t.latest.Head != t.unusable
 	if !t.partial || !usable || t.reloads >= maxReloads {
@@ -231,9 +234,9 @@ func (t *turns) dueLocked(beat time.Duration, leaving bool) bool {
 		(t.latest.Deleted && age > afterDeletion)
 }
 
-// renewalAgeLocked returns the age at which a chain is renewed. A chain expires with its
-// head, so what is left of the stream's age limit is the longest pause that it outlasts
-// (R2611).
+// renewalAgeLocked returns the age at which a checkpoint's chain is replaced by a new full
+// save. A chain is lost when its first message expires. So the stream's age limit minus this
+// age is the longest that the cluster can be down and still find its checkpoint (R2611).
 func (t *turns) renewalAgeLocked(leaving bool) time.Duration {
 	if leaving {
 		return t.maxAge / stopAgeShare
@@ -245,8 +248,8 @@ func (t *turns) renewalAgeLocked(leaving bool) time.Duration {
 	return time.Duration(min(max(part, 1.0/ageShare), 2.0/3) * float64(t.maxAge))
 }
 
-// sinceHeadLocked returns how much of the stream is taken from the latest chain's head on.
-// Without a chain, that is all that this node has read.
+// sinceHeadLocked estimates how many bytes the stream holds from the first message of the
+// latest checkpoint's chain on. Without a chain, it counts all that this node has read.
 func (t *turns) sinceHeadLocked() int64 {
 	before := t.latestHead.before
 	return t.total.durable - before.durable + min(t.total.expiring-before.expiring, t.recent[0]+t.recent[1])

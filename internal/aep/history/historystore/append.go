@@ -48,8 +48,9 @@ func rowOf(b history.NewBatch) newRow {
 func (r newRow) size() size       { return size{r.bytes, int64(len(r.parts))} }
 func (r newRow) storedID() string { return r.id + " " + r.holder }
 
-// attempt says where the latest batch is if its commit succeeded. Only that commit
-// is ever repeated, so ids need no index, which would cost each commit two pages.
+// attempt records the id of the latest append, and the number that its last batch has if the
+// transaction committed. A repeated append is checked against it. Only the latest append is
+// ever repeated, so the table needs no index of ids, which would cost each commit two pages.
 type attempt struct {
 	id     string
 	number uint64

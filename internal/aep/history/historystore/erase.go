@@ -79,10 +79,11 @@ func (e *eraser) run(ctx context.Context) error {
 	return err
 }
 
-// leftCheckpoint reports whether the sessions are gone from the checkpoint (R1606). A
-// journal saves one that has passed the markers at once. If none does, or if saves
-// fail, the summaries are removed here; a start rebuilds any that began anew from the
-// batches after the mark.
+// leftCheckpoint reports whether the deleted sessions are gone from the checkpoint (R1606).
+// Normally a journal saves a checkpoint right after a deletion. If none does within
+// checkpointWait, or if saves fail, their summaries are removed here. If a session has started
+// again under the same name, a start rebuilds its summary from the batches after the
+// checkpoint.
 func (e *eraser) leftCheckpoint(ctx context.Context) (bool, error) {
 	l := e.log
 	mark, err := l.Get(history.ItemKey{Kind: history.ItemMark})

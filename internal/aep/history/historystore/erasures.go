@@ -12,9 +12,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// This file lists the erased fleets, and keeps their items out of the checkpoint (R3544).
-// The items may be too many for the marker's transaction. So they are hidden at first, and
-// purged before the next fleet of that name can have any.
+// This file lists the erased fleets, and keeps their items out of the checkpoint (R3544). There
+// may be too many items to delete in the erasure's own transaction. So reads hide them at
+// first, and they are purged before a new fleet of that name can save any.
 
 // Keys of the meta table.
 const (
@@ -31,8 +31,9 @@ var purgeItems = []string{
 
 var _ history.VersionedLog = (*Log)(nil)
 
-// CheckReaders implements history.VersionedLog (R3548). No older relay runs on a file that has
-// an erasure already, so other programs hold up only the first one.
+// CheckReaders implements history.VersionedLog (R3548). It refuses an erasure while another
+// program has the file open, because that may be an older relay. It does so only for the first
+// erasure: no older relay can run on a file that already has one.
 func (l *Log) CheckReaders(int) error {
 	if !l.db.HasOtherProgram() {
 		return nil

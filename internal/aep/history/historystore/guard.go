@@ -16,19 +16,21 @@ const (
 	longestHold = time.Minute
 	// longestWait is the same for an append. It is well within what a request may wait.
 	longestWait = 5 * time.Second
-	// While its trims are put off, the log may exceed its size by 1/excessShare, up to
-	// maxExcessBytes. That is twice what a journal lets pass between two saves, so a noisy
-	// fleet causes no extra saves, however small its share is.
+	// While trims wait for a save, the log may exceed its size limit by 1/excessShare, up to
+	// maxExcessBytes. That is twice what a journal appends between two saves, so a noisy fleet
+	// causes no extra saves, however small its share is.
 	excessShare    = 4
 	maxExcessBytes = 32 << 20
 )
 
-// guard keeps trims behind the checkpoint's mark, because a row above the mark is the only
-// stored copy of what the relay has derived from it (R2600).
+// guard keeps retention from trimming rows that the checkpoint does not cover yet, which are
+// those above its mark. After a crash, the state that was derived from such a row could be
+// rebuilt only from the row itself (R2600).
 //
-// A journal cannot foresee a trim: a fleet's share, the volume and the other relays all
-// change. So every trim asks the guard, which holds back the rows above the mark and asks
-// for a save. The mark is the file's, so a save of any relay releases them. Any goroutine.
+// A journal cannot foresee a trim, because a fleet's share, the free disk space and the other
+// relays all change. So every trim asks the guard, which holds back the rows above the mark and
+// asks for a save. The mark is read from the file, so a save by any relay releases them. Any
+// goroutine.
 type guard struct {
 	reading chanlock.Mutex // keeps the readings of the mark in order; taken before mu
 
@@ -96,8 +98,9 @@ func (g *guard) setFailed(failed bool) {
 	g.failed = failed
 }
 
-// readMark brings the guard up to date. It is no part of a write, because SQLite fails a
-// whole transaction that meets a damaged page, and the checkpoint's must not stop appends.
+// readMark reads the checkpoint's mark from the file into the guard. It uses a transaction of
+// its own, because SQLite fails a whole transaction that meets a damaged page, and damage to
+// the checkpoint must not stop appends.
 func (l *Log) readMark() {
 	g := &l.guard
 	g.reading.Lock()

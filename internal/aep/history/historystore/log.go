@@ -208,8 +208,8 @@ func (l *Log) write(ctx context.Context, f func(*sqldb.Conn, *totals) error) err
 	return l.writeSized(ctx, 0, f)
 }
 
-// writeSized is write for a transaction that adds about size bytes. It is synced like an
-// append, because a frame that the WAL loses takes all later commits with it.
+// writeSized is write for a transaction that adds about size bytes. It is synced to disk like
+// an append, because if the WAL loses one frame, all later commits are lost with it.
 func (l *Log) writeSized(ctx context.Context, size int, f func(*sqldb.Conn, *totals) error) error {
 	return l.asWriter(ctx, func() error { return l.writeLocked(size, nil, f) })
 }

@@ -20,21 +20,24 @@ const lossSuffix = "-lost"
 
 // loss carries the news of lost commits across a restart (R3971, R3972).
 //
-// The next start finds a sound file that merely ends early, and the relay that has seen the
-// loss can commit nothing. So that relay leaves a note beside the file. The note is empty,
-// because a disk that takes no new data may still take a directory entry. The next start
-// then does what a restore does: it appends a marker and changes the boot id.
+// After the disk has lost commits, the next start would find an intact file that merely ends
+// early. The relay that saw the loss cannot record it in the database, because it can no longer
+// commit. So it leaves an empty file, the note, beside the database: a disk that takes no new
+// data may still take a directory entry. The next start then does what a restore does: it
+// appends a marker and changes the boot id.
 //
-// The new boot id is derived from the note's time. So all relays that share the file agree on
-// it, and a note that has outlived its marker is recognised.
+// The new boot id is derived from the note's modification time. So all relays that share the
+// file agree on it, and if the note is still there after its marker was stored, no second
+// marker is added.
 type loss struct {
 	noted    bool // this process has left the note
 	warned   bool // that it cannot
 	unmarked bool // the start has found a note, which is still there
 }
 
-// noteLoss implements sqldb.Options.OnLoss. The relay stays until the note is on the disk, since a
-// restart would hide the loss. Each round of upkeep leads here again.
+// noteLoss implements sqldb.Options.OnLoss: it writes the note, and then tells Config.OnLoss.
+// The relay must keep running until the note is on disk, since a restart would hide the loss.
+// If writing fails, the next round of upkeep calls noteLoss again.
 func (l *Log) noteLoss(cause error) {
 	if l.loss.noted {
 		return

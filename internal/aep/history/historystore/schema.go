@@ -22,8 +22,9 @@ const damageAdvice = "restore it from a backup, or move it away with its -wal an
 // In batches, the columns that retention reads precede the one that spills to
 // overflow pages. bytes is the unpacked size, stored_at is in Unix milliseconds.
 //
-// A file gets version 2 with its first hole. 1.0.0 checks the version only when it
-// starts, so a trigger stops the appends and trims of one that runs already.
+// A file gets version 2 when the first row is trimmed from its middle. Release 1.0.0 cannot
+// handle such holes, but checks the version only when it starts. So a trigger makes the appends
+// and trims fail of a 1.0.0 relay that is already running.
 var schema = sqldb.Schema{Meta: "history_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
 CREATE TABLE history_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE totals (

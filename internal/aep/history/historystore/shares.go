@@ -11,7 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// A row's holder follows its id after a space. A row of 1.0.0 has none.
+// Each row counts toward the share of one holder: a fleet, or one of two special holders. The
+// holder's name follows the row's id after a space. A row that release 1.0.0 wrote has none.
 const (
 	fleetPrefix = "f" // and the fleet's name
 	// Deletion markers are held apart from their fleet's events, so that trimming a noisy
@@ -26,8 +27,8 @@ const (
 // The shares are no part of the schema's version: 1.0.0 ignores them. They are a column of
 // totals, whose page each commit writes anyway.
 //
-// Each row of a holder is less than runRows after one of its runs. An index of all rows
-// would cost each commit a page for each fleet.
+// The table runs is a sparse index of each holder's rows: every row is less than runRows after
+// one of its holder's entries. A full index would cost each commit a page for each fleet.
 const (
 	createShares = `
 ALTER TABLE totals ADD COLUMN shares BLOB;

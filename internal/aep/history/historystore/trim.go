@@ -14,8 +14,9 @@ import (
 const (
 	// minRowBytes is what a row costs of a trim's budget: an erased one takes time too.
 	minRowBytes = 256
-	// A step takes 1/stepShare of what its holder has, up to stepBytes. With single rows,
-	// fleets of equal size would each cost every commit several statements.
+	// One step of a trim removes 1/stepShare of a holder's bytes, up to stepBytes. If it removed
+	// single rows, fleets of equal size would take turns as the largest, and each would cost
+	// every commit several statements.
 	stepShare = 256
 	stepBytes = 64 << 10
 
@@ -52,8 +53,9 @@ func selectRows(c *sqldb.Conn, query string, args []any, take func(oldRow) (bool
 
 func (l *Log) tooLarge(bytes int64) bool { return l.cfg.MaxBytes > 0 && bytes > l.cfg.MaxBytes }
 
-// goesInOrder reports whether the oldest row is the next to go for space: while rows of
-// 1.0.0 are left, and while one fleet has the log to itself.
+// goesInOrder reports whether a trim for size simply removes the log's oldest row, instead of
+// the oldest row of the largest fleet. It does while rows of release 1.0.0 are left, and while
+// only one fleet has rows.
 func (t *totals) goesInOrder() bool {
 	fleets := 0
 	for i := range t.holders {
@@ -84,8 +86,10 @@ func (l *Log) expired(c *sqldb.Conn, t *totals, budget int64) ([]oldRow, error) 
 	})
 }
 
-// nextToGo returns rows that exceed a limit, and whether they go because their holder has
-// most. If that holder has only spared rows, the log stays too large until the next commit.
+// nextToGo returns the next rows to trim for age or size. forShare says that they were chosen
+// because their holder (usually a fleet) uses the most space. The rows of the latest commit are
+// never chosen for size, so if that holder has no others, the log stays too large until the
+// next commit.
 func (l *Log) nextToGo(c *sqldb.Conn, t *totals, budget int64) (rows []oldRow, forShare bool, err error) {
 	rows, err = l.expired(c, t, budget)
 	if err != nil || len(rows) > 0 || !l.tooLarge(t.bytes) || t.goesInOrder() {
@@ -140,8 +144,8 @@ func (t *totals) largestFirst(measure func(size) int64) []holder {
 	return list
 }
 
-// oldestOf returns a holder's first rows before end: one if there is one, and more while
-// they have less than a step.
+// oldestOf returns a holder's oldest rows before the number end. It returns at least one if
+// there is any, and more until they add up to one step of a trim, or to atLeast bytes.
 func oldestOf(c *sqldb.Conn, h holder, end uint64, atLeast int64) ([]oldRow, error) {
 	if h.name == markersHolder { // a marker hides its session until that is erased
 		pending, err := c.Int("SELECT coalesce(min(number), ?) FROM deletions WHERE number > ?", end, h.dropped.Batch)

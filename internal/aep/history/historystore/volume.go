@@ -20,8 +20,9 @@ const largeRowBytes = 1 << 20
 const sharedCommitBytes = 192 << 10
 
 const (
-	// On a full volume, appends leave 1/saveRoomShare of the file unused for saves, up to
-	// maxSaveRoomPages. Otherwise a save would have to drop the rows that it is to cover.
+	// On a full volume, appends leave 1/saveRoomShare of the file free for checkpoints, up to
+	// maxSaveRoomPages. Otherwise a save would have to make room by trimming the very rows that
+	// it is about to cover.
 	saveRoomShare    = 8
 	maxSaveRoomPages = 16 << 20 / sqldb.PageBytes
 	// Saves in turn leave 1/logRoomShare of the file to the log, up to maxLogRoomPages,
@@ -105,8 +106,9 @@ func (l *Log) measure(c *sqldb.Conn) (space, error) {
 	return space{limit: limit, free: free, spare: limit - pages + free}, cmp.Or(limitErr, pagesErr, freeErr)
 }
 
-// keepSaveRoom precedes an append of some pages, and trims so that a save fits after it
-// (R2602). While the guard holds that trim, appends may use half of the room.
+// keepSaveRoom is called before an append of some pages. On a nearly full volume, it trims so
+// that a checkpoint still fits after the append (R2602). While the guard delays that trim until
+// a save, appends may use half of the reserved room.
 func (l *Log) keepSaveRoom(c *sqldb.Conn, t *totals, pages int64, incoming []newRow) error {
 	if len(incoming) == 0 || !l.guard.isActive() {
 		return nil
@@ -149,8 +151,9 @@ func (l *Log) checkLogRoom(c *sqldb.Conn, t *totals, before space) error {
 	return nil
 }
 
-// freePages trims until the file has some unused pages. Only an append minds the guard: a
-// save cannot wait for itself, and erasure waits for none.
+// freePages trims until the file has a number of unused pages. Only an append respects the
+// guard, which holds back rows until a checkpoint covers them. A save cannot wait for itself,
+// and an erasure must not wait for a save.
 func (l *Log) freePages(c *sqldb.Conn, t *totals, pages int64, incoming []newRow) error {
 	if !t.goesInOrder() {
 		if err := t.recount(c); err != nil {
