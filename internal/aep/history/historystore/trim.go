@@ -145,7 +145,7 @@ func (t *totals) largestFirst(measure func(size) int64) []holder {
 }
 
 // oldestOf returns a holder's oldest rows before the number end. It returns at least one if
-// there is any, and more until they add up to one step of a trim, or to atLeast bytes.
+// there is any, and more until they add up to one step of a trim and to atLeast bytes.
 func oldestOf(c *sqldb.Conn, h holder, end uint64, atLeast int64) ([]oldRow, error) {
 	if h.name == markersHolder { // a marker hides its session until that is erased
 		pending, err := c.Int("SELECT coalesce(min(number), ?) FROM deletions WHERE number > ?", end, h.dropped.Batch)

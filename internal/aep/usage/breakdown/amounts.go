@@ -6,8 +6,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// byCurrency has an element for each currency whose amounts are not 0. Most rows have one,
-// for which a map would take several times the memory.
+// byCurrency has an element for each currency whose amounts are not 0. It is a slice because
+// most rows have one currency, for which a map would take several times the memory.
 type byCurrency []inCurrency
 
 type inCurrency struct {

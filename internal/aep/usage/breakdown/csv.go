@@ -12,15 +12,16 @@ import (
 	"time"
 )
 
-// formula matches the start of a formula, also behind what a spreadsheet of another
-// language takes for the end of a cell.
+// formula matches what a spreadsheet would take for the start of a formula. That may also
+// follow a comma or semicolon, which spreadsheets in some locales treat as the end of a cell.
 var formula = regexp.MustCompile(`(^|[;,])([\pZ"]*[-+=@－＋＝＠])`)
 
 // cell makes a name text for a spreadsheet (R2312).
 func cell(name string) string { return formula.ReplaceAllString(plain(name), "$1'$2") }
 
-// csv has no place for notes, so what they say of zones and folding is in further columns.
-// These come last, and only in an answer that needs them (R2644).
+// csv writes the answer as CSV. That format has no place for notes, so extra columns say which
+// rows are approximate because of the time zone, and which have names merged into "other".
+// These columns come last, and only in an answer that needs them (R2644).
 func (a *Answer) csv(rows iter.Seq[Row]) []byte {
 	var out bytes.Buffer
 	w := csv.NewWriter(&out) // writing into memory does not fail

@@ -80,8 +80,9 @@ func (b *Builder) addFolded(limit int, key groupKey, currency string, amounts us
 	b.groupOf(rest).amounts.add(currency, amounts)
 }
 
-// foldBeyondSize empties the groups that came last, until the others fit the query's bytes.
-// Only now are the numbers known, and so the rows' lengths.
+// foldBeyondSize merges the groups that were added last into "other", until the remaining rows
+// fit the query's size limit. It runs after all totals are added, because a row's length depends
+// on its numbers.
 func (b *Builder) foldBeyondSize() {
 	room := b.query.maxBytes
 	padded := 0
