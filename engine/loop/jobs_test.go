@@ -12,17 +12,17 @@ import (
 // goLoop is a loop that turns on a goroutine of its own.
 type goLoop struct {
 	*loop.Loop
-	bell chan struct{}
-	end  chan struct{}
-	done sync.WaitGroup
+	wakeups chan struct{}
+	end     chan struct{}
+	done    sync.WaitGroup
 }
 
 // startLoop returns a loop that turns until the test ends, or one whose turns
 // wait for hold to be closed.
 func startLoop(t *testing.T, hold <-chan struct{}) *goLoop {
-	l := &goLoop{bell: make(chan struct{}, 1), end: make(chan struct{})}
+	l := &goLoop{wakeups: make(chan struct{}, 1), end: make(chan struct{})}
 	l.Loop = loop.New(1, loop.SystemClock{}, func(err error) { t.Error(err) })
-	l.Bind(func() error { l.bell <- struct{}{}; return nil })
+	l.Bind(func() error { l.wakeups <- struct{}{}; return nil })
 	l.done.Add(1)
 	go func() {
 		defer l.done.Done()
@@ -31,7 +31,7 @@ func startLoop(t *testing.T, hold <-chan struct{}) *goLoop {
 		}
 		for {
 			select {
-			case <-l.bell:
+			case <-l.wakeups:
 				l.Turn()
 			case <-l.end:
 				return

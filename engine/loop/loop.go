@@ -73,25 +73,25 @@ type Loop struct {
 	room  *sync.Cond // signalled when the inbox was taken
 
 	// Atomic.
-	bell     atomic.Int32 // see bellIdle
-	stopping atomic.Bool
-	turns    atomic.Int64
-	turnedAt atomic.Int64 // unix nanoseconds of the last turn
-	panics   atomic.Int64
+	wakeState atomic.Int32 // see stateIdle
+	stopping  atomic.Bool
+	turns     atomic.Int64
+	turnedAt  atomic.Int64 // unix nanoseconds of the last turn
+	panics    atomic.Int64
 
 	// Owned by the loop. It is large, so it comes last.
 	wheel Wheel
 }
 
 // States of the doorbell. A turn is scheduled exactly when the state is
-// bellRung. A ring during a turn takes effect after that turn and after pending
+// stateScheduled. A ring during a turn takes effect after that turn and after pending
 // socket events, so neither a loop that rings itself nor a busy publisher
 // starves the sockets.
 const (
-	bellIdle    int32 = iota
-	bellRung          // a turn is scheduled
-	bellTurning       // a turn runs
-	bellAgain         // a turn runs, and work came that it may not have seen
+	stateIdle      int32 = iota
+	stateScheduled       // a turn is scheduled
+	stateRunning         // a turn runs
+	stateRunAgain        // a turn runs, and work came that it may not have seen
 )
 
 // Stats are one loop's counters.
@@ -132,16 +132,16 @@ func (l *Loop) Now() time.Time { return l.clock.Now() }
 // Ring requests a turn; repeated calls are coalesced. Work published before
 // Ring is never missed, because a turn clears the request before it looks for
 // work. Any goroutine.
-func (l *Loop) Ring() {
+func (l *Loop) Wake() {
 	for {
-		switch l.bell.Load() {
-		case bellIdle:
-			if l.bell.CompareAndSwap(bellIdle, bellRung) {
-				l.ring()
+		switch l.wakeState.Load() {
+		case stateIdle:
+			if l.wakeState.CompareAndSwap(stateIdle, stateScheduled) {
+				l.scheduleTurn()
 				return
 			}
-		case bellTurning:
-			if l.bell.CompareAndSwap(bellTurning, bellAgain) {
+		case stateRunning:
+			if l.wakeState.CompareAndSwap(stateRunning, stateRunAgain) {
 				return
 			}
 		default: // a turn is already pending
@@ -150,13 +150,13 @@ func (l *Loop) Ring() {
 	}
 }
 
-// IsRung reports whether a turn is scheduled. Any goroutine.
-func (l *Loop) IsRung() bool { return l.bell.Load() == bellRung }
+// TurnScheduled reports whether a turn is scheduled. Any goroutine.
+func (l *Loop) TurnScheduled() bool { return l.wakeState.Load() == stateScheduled }
 
-// ring schedules a turn. The state must be bellRung.
-func (l *Loop) ring() {
+// ring schedules a turn. The state must be stateScheduled.
+func (l *Loop) scheduleTurn() {
 	if err := l.execute(); err != nil {
-		l.bell.Store(bellIdle)
+		l.wakeState.Store(stateIdle)
 		if !l.stopping.Load() {
 			l.fatal(fmt.Errorf("loop %d cannot be woken: %w", l.ID, err))
 		}
@@ -184,7 +184,7 @@ func (l *Loop) Post(f func()) error {
 	}
 	l.inbox = append(l.inbox, f)
 	l.mu.Unlock()
-	l.Ring()
+	l.Wake()
 	return nil
 }
 
@@ -221,7 +221,7 @@ func (l *Loop) awaitMail() {
 // continues in another turn, after the reactor has read its sockets. Loop only;
 // see Bind.
 func (l *Loop) Turn() {
-	if l.bell.Swap(bellTurning) == bellRung { // before any work is looked for
+	if l.wakeState.Swap(stateRunning) == stateScheduled { // before any work is looked for
 		l.stats.Wakes++
 	}
 	more := true
@@ -249,11 +249,11 @@ func (l *Loop) Turn() {
 
 // endTurn resets the doorbell or schedules the next turn.
 func (l *Loop) endTurn(more bool) {
-	if !more && l.bell.CompareAndSwap(bellTurning, bellIdle) {
+	if !more && l.wakeState.CompareAndSwap(stateRunning, stateIdle) {
 		return
 	}
-	l.bell.Store(bellRung)
-	l.ring()
+	l.wakeState.Store(stateScheduled)
+	l.scheduleTurn()
 }
 
 // SetReadsLate is for the reactor, which calls it before a turn. After true, it must run
@@ -268,7 +268,7 @@ func (l *Loop) ReadsLate() bool { return l.readsLate }
 // handling input, so that mail posted before the input was sent takes effect
 // first. Loop only.
 func (l *Loop) ReadMail() {
-	if b := l.bell.Load(); b == bellRung || b == bellAgain { // otherwise there is no mail
+	if b := l.wakeState.Load(); b == stateScheduled || b == stateRunAgain { // otherwise there is no mail
 		l.readMail(l.clock.Now().Add(PassBudget))
 	}
 }

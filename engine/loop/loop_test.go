@@ -23,11 +23,11 @@ type drainer func(deadline time.Time) bool
 
 func (d drainer) Drain(deadline time.Time) bool { return d(deadline) }
 
-// TestDoorbell: one turn is asked for per burst of rings.
-func TestDoorbell(t *testing.T) {
+// TestWakesAreCoalesced: one turn is asked for per burst of rings.
+func TestWakesAreCoalesced(t *testing.T) {
 	l, _ := newLoop()
 	for range 100 {
-		l.Ring()
+		l.Wake()
 	}
 	if l.Executes != 1 {
 		t.Errorf("%d executes for one burst", l.Executes)
@@ -36,17 +36,17 @@ func TestDoorbell(t *testing.T) {
 	if l.Turn(0) {
 		t.Error("a second turn without a ring")
 	}
-	l.Ring()
+	l.Wake()
 	if l.Executes != 2 || l.Turns() != 1 {
 		t.Errorf("%d executes, %d turns", l.Executes, l.Turns())
 	}
 }
 
-// TestDoorbellOrder: a turn clears the flag before it looks for work, so that
+// TestWakeOrder: a turn clears the flag before it looks for work, so that
 // work which is made visible while it looks asks for another turn. With the two
 // lines in Turn turned round the ring below finds the flag set, and the work is
 // lost until somebody else rings.
-func TestDoorbellOrder(t *testing.T) {
+func TestWakeOrder(t *testing.T) {
 	l, _ := newLoop()
 	work, done := 1, 0
 	l.AddDrainer(drainer(func(time.Time) bool {
@@ -54,27 +54,27 @@ func TestDoorbellOrder(t *testing.T) {
 		work = 0
 		if done == 1 { // another goroutine, after this one has looked
 			work = 1
-			l.Ring()
+			l.Wake()
 		}
 		return false
 	}))
-	l.Ring()
+	l.Wake()
 	if !l.Run(10) || done != 2 {
 		t.Errorf("%d of 2 pieces of work done", done)
 	}
 }
 
-// TestDoorbellRefused: a loop that cannot be woken any more is fatal, unless it
+// TestWakeRefused: a loop that cannot be woken any more is fatal, unless it
 // is stopping; a later ring tries again.
-func TestDoorbellRefused(t *testing.T) {
+func TestWakeRefused(t *testing.T) {
 	l, _ := newLoop()
 	l.Refuse = errRefused
-	l.Ring()
+	l.Wake()
 	if !errors.Is(l.Fatal, errRefused) {
 		t.Fatalf("fatal: %v", l.Fatal)
 	}
 	l.Refuse = nil
-	l.Ring()
+	l.Wake()
 	if !l.Turn(0) {
 		t.Error("the flag was left set")
 	}
@@ -82,7 +82,7 @@ func TestDoorbellRefused(t *testing.T) {
 	l, _ = newLoop()
 	l.SetStopping()
 	l.Refuse = errRefused
-	l.Ring()
+	l.Wake()
 	if l.Fatal != nil {
 		t.Errorf("fatal while stopping: %v", l.Fatal)
 	}
@@ -148,7 +148,7 @@ func TestMailBudget(t *testing.T) {
 	if ran == 0 || ran > 64 {
 		t.Errorf("%d functions in a turn that was over at its first look", ran)
 	}
-	if l.Executes != executes+1 || !l.Rung() {
+	if l.Executes != executes+1 || !l.Woken() {
 		t.Errorf("the next turn was asked for %d times", l.Executes-executes)
 	}
 	l.Run(1000)
@@ -168,7 +168,7 @@ func TestTurnOrder(t *testing.T) {
 			got = append(got, fmt.Sprint("drain", i))
 			left--
 			if left == 1 {
-				l.Ring()
+				l.Wake()
 			}
 			return left > 0
 		}))
@@ -181,7 +181,7 @@ func TestTurnOrder(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	l.Turn(0)
-	if l.Rung() {
+	if l.Woken() {
 		t.Error("a turn too many")
 	}
 }
@@ -305,7 +305,7 @@ func TestLastTurn(t *testing.T) {
 	if !l.LastTurn().IsZero() {
 		t.Error("it turned before it was rung")
 	}
-	l.Ring()
+	l.Wake()
 	l.Turn(0)
 	if !l.LastTurn().Equal(clock.Now()) || !l.Now().Equal(clock.Now()) {
 		t.Errorf("turned at %v, now %v", l.LastTurn(), clock.Now())

@@ -83,5 +83,5 @@ func (l *Loop) setAlarm() {
 	if a.timer != nil {
 		a.timer.Stop()
 	}
-	a.timer = l.clock.AfterFunc(wait, l.Ring)
+	a.timer = l.clock.AfterFunc(wait, l.Wake)
 }

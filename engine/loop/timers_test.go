@@ -13,7 +13,7 @@ func TestNearTimersAreFine(t *testing.T) {
 	l, clock := newLoop()
 	for _, wait := range []time.Duration{time.Millisecond, 7 * time.Millisecond, 253 * time.Millisecond, 10 * time.Second} {
 		clock.Advance(time.Minute + 3*time.Millisecond)
-		l.Ring()
+		l.Wake()
 		l.Run(10)
 		clock.Advance(11 * time.Second)
 		var fired time.Time

@@ -120,7 +120,7 @@ func TestFinishedStepLeavesAnotherConnectionsInputAlone(t *testing.T) {
 	first, client := r.connect(clientConfig())
 	second, _ := finishing(r, []byte("second"))
 	second.release()
-	poll.Until(t, "the step's completion", r.loop.Rung)
+	poll.Until(t, "the step's completion", r.loop.Woken)
 	first.app.onData = r.loop.ReadMail
 	_, _ = io.WriteString(client, "first")
 	if r.settle(); string(first.app.data) != "first" || string(second.app.data) != "second" {

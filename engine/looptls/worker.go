@@ -199,7 +199,7 @@ func (w *worker) start(c *conn) {
 		c.step()
 		return func() {
 			w.done = append(w.done, c)
-			w.loop.Ring()
+			w.loop.Wake()
 		}
 	})
 	if err != nil { // the pool is closed

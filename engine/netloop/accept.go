@@ -61,7 +61,7 @@ func (s *Server) LoopConns() []int64 {
 func (s *Server) Limits() Limits { return s.limits }
 
 // acceptFrom accepts until ln is closed. It retries other errors with back-off.
-func (s *Server) acceptFrom(ln net.Listener, d *door) {
+func (s *Server) acceptFrom(ln net.Listener, d *listenerGroup) {
 	wait, queue := minBackoff, newBacklog(ln, &s.backlogs)
 	for {
 		nc, err := ln.Accept()
@@ -106,7 +106,7 @@ func (s *Server) pause(d time.Duration) bool {
 func (s *Server) RefuseNew(on bool) { s.refusing.Store(on) }
 
 // admit registers nc, or refuses it when the cap is reached (NETLOOP-1).
-func (s *Server) admit(nc net.Conn, d *door) {
+func (s *Server) admit(nc net.Conn, d *listenerGroup) {
 	if s.refusing.Load() {
 		s.refused.suspended.Add(1)
 		s.lingers.refuse(nc, d)
@@ -123,7 +123,7 @@ func (s *Server) admit(nc net.Conn, d *door) {
 			break
 		}
 	}
-	c := &conn{r: s.chooseLoop(), remote: takeAddr(nc.RemoteAddr()), door: d.index}
+	c := &conn{r: s.chooseLoop(), remote: takeAddr(nc.RemoteAddr()), group: d.index}
 	if err := s.register(c, nc); err != nil {
 		_ = nc.Close()
 		s.registerFailed(c, err)

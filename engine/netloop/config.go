@@ -50,7 +50,7 @@ type Config struct {
 	Listeners []net.Listener
 
 	// Doors are further listeners, each set with layers of its own.
-	Doors []Door
+	Doors []ListenerGroup
 
 	// Loops is the number of event loops, 0 for one per usable CPU.
 	Loops int

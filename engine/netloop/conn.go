@@ -15,21 +15,21 @@ type conn struct {
 	r      *reactor // its loop
 	remote netip.AddrPort
 	gen    int32  // gnet only: distinguishes connections that reuse a descriptor number
-	door   uint16 // its index in Server.doors
+	group  uint16 // its index in Server.groups
 
 	// Owned by the loop; opened is also read by the collector once the
 	// registration is over.
 	creditKiB int16 // what may be written before the window is reviewed; see window.go
 
-	opened  bool
-	doomed  bool // to be closed; nothing is read or written any more
-	closed  bool // OnClose has begun; fd is no longer ours (NETLOOP-2)
-	aborted bool // the close sends a RST
-	shut    bool // a FIN was sent
-	armed   bool // WantWritable not yet answered
-	watched bool // gnet only: in the watcher's set
-	input   inputState
-	fd      int
+	opened       bool
+	closePending bool // to be closed; nothing is read or written any more
+	closed       bool // OnClose has begun; fd is no longer ours (NETLOOP-2)
+	aborted      bool // the close sends a RST
+	shut         bool // a FIN was sent
+	armed        bool // WantWritable not yet answered
+	watched      bool // gnet only: in the watcher's set
+	input        inputState
+	fd           int
 	connDriver
 	h loop.Handler
 }
@@ -46,7 +46,7 @@ const (
 
 // Write implements loop.Transport: write(2), never the reactor's buffer.
 func (c *conn) Write(p []byte) (n int, err error) {
-	if c.doomed || c.closed || c.shut {
+	if c.closePending || c.closed || c.shut {
 		return 0, ErrClosed
 	}
 	if len(p) == 0 {
@@ -66,7 +66,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 
 // WantWritable implements loop.Transport.
 func (c *conn) WantWritable() {
-	if c.doomed || c.closed || c.armed {
+	if c.closePending || c.closed || c.armed {
 		return
 	}
 	c.armed = true
@@ -83,7 +83,7 @@ func (c *conn) UnackedBytes() int {
 
 // CloseWrite implements loop.Transport.
 func (c *conn) CloseWrite() {
-	if c.doomed || c.closed || c.shut {
+	if c.closePending || c.closed || c.shut {
 		return
 	}
 	c.shut = true
@@ -121,14 +121,14 @@ func (c *conn) LocalAddr() netip.AddrPort {
 
 // fail has the loop close c, with err for OnClose.
 func (c *conn) fail(err error) {
-	if c.doomed || c.closed {
+	if c.closePending || c.closed {
 		return
 	}
-	c.doomed = true
+	c.closePending = true
 	if err != nil {
 		c.r.reasons[c] = err
 	}
-	c.r.doom(c)
+	c.r.queueClose(c)
 }
 
 const (
@@ -159,7 +159,7 @@ func (c *conn) readShare(buf []byte) {
 		if !c.callData(buf[:n]) {
 			c.Abort()
 		}
-		if c.doomed || c.ReadsPaused() || n < len(buf) || reads == shareReads || !c.r.loop.Now().Before(deadline) {
+		if c.closePending || c.ReadsPaused() || n < len(buf) || reads == shareReads || !c.r.loop.Now().Before(deadline) {
 			return
 		}
 		var err error
@@ -177,7 +177,7 @@ func (c *conn) noteBurst(begins bool) {
 
 // becameWritable passes on an event that arm asked for.
 func (c *conn) becameWritable() {
-	if c.closed || c.doomed {
+	if c.closed || c.closePending {
 		return
 	}
 	if c.armed {
@@ -186,7 +186,7 @@ func (c *conn) becameWritable() {
 			c.Abort()
 		}
 	}
-	if c.ReadsPaused() && !c.doomed {
+	if c.ReadsPaused() && !c.closePending {
 		c.checkHangUp()
 	}
 }
@@ -202,7 +202,7 @@ func (c *conn) end(err error) {
 	why := c.r.reasons[c]
 	delete(c.r.reasons, c)
 	if err == nil && why == nil {
-		s.settle(c)
+		s.prepareClose(c)
 	}
 	c.callClose(c.reason(why, err))
 	s.unplace(c.r) // last, so that a lower count implies finished cleanup
@@ -217,7 +217,7 @@ func (c *conn) reason(why, err error) error {
 		return why
 	case errors.Is(err, io.EOF):
 		return nil
-	case err != nil || c.doomed:
+	case err != nil || c.closePending:
 		return err
 	case c.r.srv.stopping.Load():
 		return ErrStopped
@@ -230,7 +230,7 @@ func (c *conn) reason(why, err error) error {
 
 func (c *conn) callAccept() (ok bool) {
 	defer c.r.loop.Recover()
-	c.h = c.r.srv.doors[c.door].accept(c.r.loop, c)
+	c.h = c.r.srv.groups[c.group].accept(c.r.loop, c)
 	return c.h != nil
 }
 

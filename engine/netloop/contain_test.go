@@ -92,7 +92,7 @@ func TestDrainerPanics(t *testing.T) {
 	s := serve(t, Config{}, echo, func(s *Server) { s.Loops()[0].AddDrainer(d) })
 	c := s.dial(t)
 	d.panics.Store(true)
-	s.Loops()[0].Ring()
+	s.Loops()[0].Wake()
 	poll.Until(t, "panic counted", func() bool { return s.Loops()[0].Panics() > 0 })
 	d.panics.Store(false)
 	send(t, c, "x")

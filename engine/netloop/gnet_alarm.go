@@ -40,7 +40,7 @@ func (r *reactor) bindAlarm() error {
 	}
 
 	// gnet takes only sockets, but then reads whatever has the descriptor's number.
-	// TestTimersFireWithoutTheDoorbell fails if an upgrade breaks this.
+	// TestTimersFireWithoutTheWakeUpSocket fails if an upgrade breaks this.
 	nc, peer, err := socketPair()
 	if err != nil {
 		return err
@@ -87,11 +87,11 @@ func (a *alarm) answer() {
 	a.reactor.run()
 }
 
-// ringIfLate follows a read. The alarm waits behind the other sockets of a poll, which may be
+// wakeIfLate follows a read. The alarm waits behind the other sockets of a poll, which may be
 // thousands, whereas a loop that is rung gets its turn between them.
-func (a *alarm) ringIfLate(now time.Duration) {
+func (a *alarm) wakeIfLate(now time.Duration) {
 	if a.due != 0 && now-a.due >= loop.PassBudget {
 		a.due = 0
-		a.reactor.loop.Ring()
+		a.reactor.loop.Wake()
 	}
 }

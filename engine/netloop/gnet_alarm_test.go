@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-func TestTimersFireWithoutTheDoorbell(t *testing.T) {
+func TestTimersFireWithoutTheWakeUpSocket(t *testing.T) {
 	const timers = 50
 	l := serve(t, Config{Loops: 1}, echo).Loops()[0]
 	wakes := make(chan int64, 1)
@@ -86,14 +86,14 @@ func denyCall(t *testing.T, call uint32) {
 	}
 }
 
-func TestAnAlarmBehindManyReadsRingsTheLoop(t *testing.T) {
+func TestAnAlarmBehindManyReadsWakesTheLoop(t *testing.T) {
 	r := &reactor{loop: loop.New(0, loop.SystemClock{}, nil)}
 	r.loop.Bind(func() error { return nil })
 	a := alarm{reactor: r}
 	f := func(now time.Duration, want bool) {
 		t.Helper()
-		a.ringIfLate(now)
-		if r.loop.IsRung() != want {
+		a.wakeIfLate(now)
+		if r.loop.TurnScheduled() != want {
 			t.Fatalf("at %v, the loop is rung: %v", now, !want)
 		}
 	}

@@ -41,7 +41,7 @@ func (c *conn) traffic(g gnet.Conn) gnet.Action {
 	c.r.meter.enter()
 	defer c.r.meter.leave()
 	p, _ := g.Next(-1)
-	if c.doomed {
+	if c.closePending {
 		return gnet.Close
 	}
 	if len(p) == 0 {
@@ -54,7 +54,7 @@ func (c *conn) traffic(g gnet.Conn) gnet.Action {
 }
 
 func (c *conn) action() gnet.Action {
-	if c.doomed {
+	if c.closePending {
 		return gnet.Close
 	}
 	return gnet.None

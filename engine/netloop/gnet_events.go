@@ -24,7 +24,7 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	switch c := g.Context().(type) {
 	case *conn:
 		return nil, c.open(g)
-	case *keeper:
+	case *wakeSocket:
 		c.opened, c.fd = true, g.Fd()
 	case *alarm:
 		c.fd = g.Fd()
@@ -37,14 +37,14 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	switch c := g.Context().(type) {
 	case *conn:
 		action := c.traffic(g)
-		c.r.alarm.ringIfLate(c.r.meter.mark)
+		c.r.alarm.wakeIfLate(c.r.meter.mark)
 		if c.r.turnIsOverdue() {
 			c.r.runBetweenReads()
 		}
 		return action
-	case *keeper:
+	case *wakeSocket:
 		_, _ = g.Discard(-1)
-		c.reactor.answerBell()
+		c.reactor.handleWake()
 	case *alarm:
 		_, _ = g.Discard(-1)
 		c.answer()
@@ -62,7 +62,7 @@ func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 		}
 	case *alarm:
 		c.reactor.loop.BindAlarm(nil) // the number may be reused (NETLOOP-2)
-	case *keeper:
+	case *wakeSocket:
 		for d := range c.reactor.detached {
 			d.closeDetached()
 		}
@@ -80,25 +80,25 @@ func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 // gnet's EventLoop.Execute could wake the loop too, but it allocates twice per
 // call, and a task that calls it again runs before any socket is polled. A
 // readable socket waits its turn among the others.
-type keeper struct {
+type wakeSocket struct {
 	reactor *reactor
 	peer    int  // descriptor of the other end
 	opened  bool // written by the loop, read once registered
 	fd      int  // gnet's descriptor; set with opened
 }
 
-// registerKeepers gives each reactor its event loop. The library places a socket
+// registerWakeSockets gives each reactor its event loop. The library places a socket
 // in the loop that has the fewest, so that each gets one.
-func (s *Server) registerKeepers() error {
+func (s *Server) registerWakeSockets() error {
 	seen := map[gnet.EventLoop]bool{}
 	for _, r := range s.reactors {
-		k := &keeper{reactor: r}
+		k := &wakeSocket{reactor: r}
 		nc, peer, err := socketPair()
 		if err != nil {
 			return fmt.Errorf("netloop: keeper socket: %w", err)
 		}
 		k.peer = peer
-		s.keepers = append(s.keepers, k)
+		s.wakeSockets = append(s.wakeSockets, k)
 		g, err := s.client.EnrollContext(nc, k)
 		if err != nil {
 			return fmt.Errorf("netloop: keeper socket: %w", err)
@@ -108,9 +108,9 @@ func (s *Server) registerKeepers() error {
 			return errors.New("netloop: the reactor did not give each loop one keeper socket")
 		}
 		seen[el] = true
-		s.bell.Lock()
-		r.el, r.bell = el, peer
-		s.bell.Unlock()
+		s.wakeMu.Lock()
+		r.el, r.wakeFD = el, peer
+		s.wakeMu.Unlock()
 	}
 	s.enablePausing()
 	for _, r := range s.reactors {

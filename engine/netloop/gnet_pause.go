@@ -23,7 +23,7 @@ const readEvents = unix.EPOLLIN | unix.EPOLLPRI | unix.EPOLLERR | unix.EPOLLHUP
 // enablePausing finds each reactor's epoll set by the keeper socket in it.
 func (s *Server) enablePausing() {
 	sets := epollSets()
-	for _, k := range s.keepers {
+	for _, k := range s.wakeSockets {
 		set, ok := sets[k.fd]
 		if !ok {
 			s.log.Warn("cannot pause reads without the epoll sets in /proc/self/fdinfo: " +
@@ -70,7 +70,7 @@ func (c *conn) setReading(on bool) {
 // watchHangUp has the watcher report when a connection that is not being read
 // breaks. Waiting for writability includes that.
 func (c *conn) watchHangUp() {
-	if c.ReadsPaused() && !c.armed && !c.doomed {
+	if c.ReadsPaused() && !c.armed && !c.closePending {
 		c.arm()
 	}
 }

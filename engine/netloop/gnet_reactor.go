@@ -16,14 +16,14 @@ const longPoll = 20 * time.Millisecond
 // reactorDriver is gnet's part of a reactor.
 type reactorDriver struct {
 	// Set once, before the loop is woken.
-	el   gnet.EventLoop
-	bell int // the keeper socket's other end; a write schedules a turn
+	el     gnet.EventLoop
+	wakeFD int // the keeper socket's other end; a write schedules a turn
 
 	// Owned by the loop.
 	closing  bool               // Run is scheduled
 	current  *conn              // inside its OnOpen or OnTraffic
 	detached map[*conn]struct{} // half-closed, and unknown to gnet
-	pollFrom time.Duration      // meter.Busy at the first turn between reads since answerBell; else 0
+	pollFrom time.Duration      // meter.Busy at the first turn between reads since handleWake; else 0
 	alarm    alarm
 
 	// Atomic.
@@ -34,19 +34,19 @@ type reactorDriver struct {
 // does nothing, since starting rings each of them once.
 func (r *reactor) execute() error {
 	s := r.srv
-	s.bell.RLock()
-	defer s.bell.RUnlock()
+	s.wakeMu.RLock()
+	defer s.wakeMu.RUnlock()
 	switch {
-	case s.bellShut:
+	case s.wakesStopped:
 		return ErrStopped
 	case r.el == nil:
 		return nil
 	}
-	return ringBell(r.bell)
+	return writeWakeByte(r.wakeFD)
 }
 
-// answerBell runs the turn that the doorbell has asked for. Loop only.
-func (r *reactor) answerBell() {
+// handleWake runs the turn that the doorbell has asked for. Loop only.
+func (r *reactor) handleWake() {
 	r.pollFrom = 0
 	r.loop.SetReadsLate(false)
 	r.run()
@@ -54,7 +54,7 @@ func (r *reactor) answerBell() {
 
 // runBetweenReads runs an overdue turn. The doorbell waits among the other sockets, so the time
 // for which it stays unanswered is also what new input waits (R2713). It has rung, so
-// answerBell follows. Loop only.
+// handleWake follows. Loop only.
 func (r *reactor) runBetweenReads() {
 	if r.pollFrom == 0 {
 		r.pollFrom = r.meter.Busy
@@ -64,18 +64,18 @@ func (r *reactor) runBetweenReads() {
 }
 
 // doom puts c on the list of connections to close. Loop only.
-func (r *reactor) doom(c *conn) {
+func (r *reactor) queueClose(c *conn) {
 	if r.current == c {
 		return // the event's return value closes it
 	}
-	r.doomed = append(r.doomed, c)
+	r.toClose = append(r.toClose, c)
 	r.closeSoon()
 }
 
 // closeSoon schedules Run if any connection waits to be closed. That fails only
 // when the loops are ending, which closes the connections anyway.
 func (r *reactor) closeSoon() {
-	if len(r.doomed) > 0 && !r.closing {
+	if len(r.toClose) > 0 && !r.closing {
 		r.closing = r.el.Execute(context.Background(), r) == nil
 	}
 }
@@ -90,11 +90,11 @@ func (r *reactor) Run(context.Context) error {
 	return nil
 }
 
-// ringBell writes one byte. A full buffer counts as success: the other end is
+// writeWakeByte writes one byte. A full buffer counts as success: the other end is
 // readable.
-func ringBell(fd int) error {
-	_, err := writeSocket(fd, bell[:])
+func writeWakeByte(fd int) error {
+	_, err := writeSocket(fd, wakeByte[:])
 	return err
 }
 
-var bell = [1]byte{1}
+var wakeByte = [1]byte{1}

@@ -37,7 +37,7 @@ func TestReadsAreLateUntilALongPollEnds(t *testing.T) {
 		turnAfter(time.Millisecond)
 		turnAfter(19 * time.Millisecond)
 		turnAfter(time.Millisecond)
-		r.answerBell()
+		r.handleWake()
 		turnAfter(time.Millisecond)
 		if want := []bool{false, false, true, false, false}; !slices.Equal(turns.late, want) {
 			t.Errorf("reads were late in the turns: %v, want %v", turns.late, want)

@@ -21,13 +21,13 @@ type serverDriver struct {
 	registering chan registration
 
 	// Set once by start.
-	client  *gnet.Client
-	watch   *watcher
-	keepers []*keeper
+	client      *gnet.Client
+	watch       *watcher
+	wakeSockets []*wakeSocket
 
-	// Guarded by bell: held for reading while an event loop is woken (NETLOOP-4).
-	bell     sync.RWMutex
-	bellShut bool
+	// Guarded by wakeMu: held for reading while an event loop is woken (NETLOOP-4).
+	wakeMu       sync.RWMutex
+	wakesStopped bool
 
 	// Atomic.
 	gens atomic.Int32
@@ -54,7 +54,7 @@ func (s *Server) startLoops() (err error) {
 		return fmt.Errorf("netloop: starting the event loops: %w", err)
 	}
 	go s.watch.run()
-	if err = s.registerKeepers(); err != nil {
+	if err = s.registerWakeSockets(); err != nil {
 		s.stopping.Store(true)
 		s.stopLoops()
 		return err
@@ -64,7 +64,7 @@ func (s *Server) startLoops() (err error) {
 			s.fail(err)
 		}
 	}
-	s.background.Go(func() { presizeDescriptors(s.keepers[0].peer, s.limits.Conns+s.limits.Reserve) })
+	s.background.Go(func() { presizeDescriptors(s.wakeSockets[0].peer, s.limits.Conns+s.limits.Reserve) })
 	s.background.Go(s.collect)
 	return nil
 }
@@ -72,12 +72,12 @@ func (s *Server) startLoops() (err error) {
 // stopLoops ends the event loops, which closes their connections, then what
 // the connections used.
 func (s *Server) stopLoops() {
-	s.bell.Lock()
-	s.bellShut = true
-	s.bell.Unlock()
+	s.wakeMu.Lock()
+	s.wakesStopped = true
+	s.wakeMu.Unlock()
 	_ = s.client.Stop() // fail has already reported a dead loop
 	s.watch.stop()
-	for _, k := range s.keepers {
+	for _, k := range s.wakeSockets {
 		closeDescriptor(k.peer)
 	}
 }

@@ -111,7 +111,7 @@ func (w *watcher) run() {
 				return
 			}
 			if c := w.find(ev.Fd, ev.Pad); c != nil {
-				c.r.wake(c)
+				c.r.noteWritable(c)
 			}
 		}
 	}

@@ -28,14 +28,14 @@ func TestDriverCarriesProxyHeaderAndTLS(t *testing.T) {
 	t.Cleanup(secure.Close)
 	proxied := loopproxy.New(loopproxy.Config{Trusts: netip.Addr.IsLoopback, Log: quiet})
 	remotes := make(chan netip.AddrPort, 2)
-	s := serve(t, Config{MaxConns: 2, Doors: []Door{{Addrs: []string{"127.0.0.1:0"}, Layers: []Layer{proxied, secure}}}},
+	s := serve(t, Config{MaxConns: 2, Doors: []ListenerGroup{{Addrs: []string{"127.0.0.1:0"}, Layers: []Layer{proxied, secure}}}},
 		func(l *loop.Loop, tr loop.Transport) loop.Handler {
 			tr.StreamBuffers()
 			remotes <- tr.RemoteAddr()
 			return echo(l, tr)
 		})
 	dial := func() *tls.Conn {
-		c := dialTo(t, s.DoorAddrs(0)[0])
+		c := dialTo(t, s.GroupAddrs(0)[0])
 		send(t, c, "PROXY TCP4 192.0.2.7 192.0.2.1 4711 443\r\n")
 		return tls.Client(c, &tls.Config{RootCAs: ca.Pool(), ServerName: "relay.test"})
 	}

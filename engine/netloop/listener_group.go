@@ -9,7 +9,7 @@ import (
 
 // Door is a set of listeners whose connections pass through layers of their own,
 // such as TLS. All doors of a server share its loops and its connection cap.
-type Door struct {
+type ListenerGroup struct {
 	// Addrs and Listeners are like those of Config.
 	Addrs     []string
 	Listeners []net.Listener
@@ -28,28 +28,28 @@ type Layer interface {
 }
 
 // door is a Door of a server. Immutable once the server listens.
-type door struct {
-	Door
+type listenerGroup struct {
+	ListenerGroup
 	index  uint16
 	accept loop.SocketFunc
 	bound  []net.Listener
 }
 
 // doors returns the door of Addrs and Listeners, and then those of Doors.
-func (c *Config) doors() []Door {
-	return append([]Door{{Addrs: c.Addrs, Listeners: c.Listeners}}, c.Doors...)
+func (c *Config) groups() []ListenerGroup {
+	return append([]ListenerGroup{{Addrs: c.Addrs, Listeners: c.Listeners}}, c.Doors...)
 }
 
 // addrs returns the addresses of all doors, and how many open listeners they have.
 func (c *Config) addrs() (addrs []string, listeners int) {
-	for _, d := range c.doors() {
+	for _, d := range c.groups() {
 		addrs, listeners = append(addrs, d.Addrs...), listeners+len(d.Listeners)
 	}
 	return addrs, listeners
 }
 
-func newDoor(index int, cfg Door, accept loop.AcceptFunc) *door {
-	d := &door{Door: cfg, index: uint16(index), accept: func(l *loop.Loop, t loop.Socket) loop.Handler { return accept(l, t) }}
+func newListenerGroup(index int, cfg ListenerGroup, accept loop.AcceptFunc) *listenerGroup {
+	d := &listenerGroup{ListenerGroup: cfg, index: uint16(index), accept: func(l *loop.Loop, t loop.Socket) loop.Handler { return accept(l, t) }}
 	for i := len(d.Layers) - 1; i >= 0; i-- {
 		layer, next := d.Layers[i], d.accept
 		d.accept = func(l *loop.Loop, t loop.Socket) loop.Handler { return layer.Accept(l, t, next) }
@@ -57,12 +57,12 @@ func newDoor(index int, cfg Door, accept loop.AcceptFunc) *door {
 	return d
 }
 
-// listenDoors opens the addresses of every door or of none, and returns all
+// listenGroups opens the addresses of every door or of none, and returns all
 // listeners.
-func listenDoors(doors []*door) ([]net.Listener, error) {
+func listenGroups(groups []*listenerGroup) ([]net.Listener, error) {
 	var opened, all []net.Listener
-	bound := make([][]net.Listener, len(doors))
-	for i, d := range doors {
+	bound := make([][]net.Listener, len(groups))
+	for i, d := range groups {
 		lns, err := listenAll(d.Addrs)
 		if err != nil {
 			closeListeners(opened)
@@ -70,21 +70,21 @@ func listenDoors(doors []*door) ([]net.Listener, error) {
 		}
 		opened, bound[i] = append(opened, lns...), append(lns, d.Listeners...)
 	}
-	for i, d := range doors {
+	for i, d := range groups {
 		d.bound, all = bound[i], append(all, bound[i]...)
 	}
 	return all, nil
 }
 
-// DoorAddrs is like Addrs for Config.Doors[i] alone.
-func (s *Server) DoorAddrs(i int) []net.Addr {
+// GroupAddrs is like Addrs for Config.Doors[i] alone.
+func (s *Server) GroupAddrs(i int) []net.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return addrsOf(s.doors[1+i].bound)
+	return addrsOf(s.groups[1+i].bound)
 }
 
 // wrap returns nc behind the door's layers.
-func (d *door) wrap(nc net.Conn) net.Conn {
+func (d *listenerGroup) wrap(nc net.Conn) net.Conn {
 	for _, layer := range d.Layers {
 		nc = layer.Wrap(nc)
 	}

@@ -40,7 +40,7 @@ func (s *Server) checkLiveness() {
 					return
 				}
 			}
-			r.loop.Ring()
+			r.loop.Wake()
 		}
 	}
 }

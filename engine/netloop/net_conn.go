@@ -50,7 +50,7 @@ func (c *conn) send(p []byte) (int, error) {
 func (c *conn) arm() {
 	go func() {
 		_ = c.raw.Write(isWritable) // it fails only after the close
-		c.r.wake(c)
+		c.r.noteWritable(c)
 	}()
 }
 
@@ -89,7 +89,7 @@ func (c *conn) examine() {
 	c.r.meter.enter()
 	defer c.r.meter.leave()
 	switch {
-	case c.doomed || c.closed:
+	case c.closePending || c.closed:
 	case c.ReadsPaused():
 		c.checkHangUp()
 	default:

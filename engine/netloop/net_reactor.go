@@ -27,12 +27,12 @@ type reactorDriver struct {
 	ready   []*conn // to be examined, each at most once
 
 	// Atomic.
-	rung atomic.Bool // a turn is due
+	woken atomic.Bool // a turn is due
 }
 
 // execute is the doorbell of the loop: any goroutine, at any time.
 func (r *reactor) execute() error {
-	r.rung.Store(true)
+	r.woken.Store(true)
 	r.signal()
 	return nil
 }
@@ -68,10 +68,10 @@ func (r *reactor) serve() {
 			(<-r.arrivals).open()
 		}
 		r.examineReady()
-		if r.rung.Swap(false) {
+		if r.woken.Swap(false) {
 			r.run()
 		}
-		if len(r.doomed) > 0 {
+		if len(r.toClose) > 0 {
 			r.closeSome()
 		}
 		if len(r.work) > 0 {
@@ -89,7 +89,7 @@ func (r *reactor) examineReady() {
 	r.readyMu.Unlock()
 	for _, c := range r.round {
 		c.examine()
-		if r.turnIsOverdue() && r.rung.Swap(false) {
+		if r.turnIsOverdue() && r.woken.Swap(false) {
 			r.run()
 		}
 	}
@@ -109,7 +109,7 @@ func (r *reactor) finish() {
 }
 
 // doom puts c on the list of connections to close. Loop only.
-func (r *reactor) doom(c *conn) { r.doomed = append(r.doomed, c) }
+func (r *reactor) queueClose(c *conn) { r.toClose = append(r.toClose, c) }
 
 // closeSoon has nothing to schedule: every round ends with the closes.
 func (r *reactor) closeSoon() {}

@@ -47,8 +47,8 @@ type refuser struct {
 	waited time.Duration
 }
 
-// answerParked sends the refusal and a FIN, on a goroutine of nc's own.
-func (r *refuser) answerParked(nc net.Conn) {
+// answerInBackground sends the refusal and a FIN, on a goroutine of nc's own.
+func (r *refuser) answerInBackground(nc net.Conn) {
 	_ = nc.SetReadDeadline(time.Now().Add(requestWait))
 	input := readHead(nc.Read)
 	withDescriptor(nc, func(fd int) {
@@ -59,7 +59,7 @@ func (r *refuser) answerParked(nc net.Conn) {
 	})
 }
 
-// answerThrough is answerParked for top, which is nc behind layers.
+// answerThrough is answerInBackground for top, which is nc behind layers.
 func (r *refuser) answerThrough(nc, top net.Conn) {
 	_ = nc.SetDeadline(time.Now().Add(layeredWait))
 	if input := readHead(top.Read); len(input) > 0 {

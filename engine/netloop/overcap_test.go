@@ -29,7 +29,7 @@ func TestRefusalDependsOnRequest(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.refuse(nc, new(door))
+		l.refuse(nc, new(listenerGroup))
 		if got, err := io.ReadAll(client); err != nil || string(got) != want {
 			t.Errorf("%s: got %q, %v, want %q", name, got, err, want)
 		}
@@ -53,7 +53,7 @@ func TestRefusalWithoutDescriptors(t *testing.T) {
 	send(t, client, head)
 	p := spare{fd: -1}
 	defer p.empty()
-	poll.Until(t, "a refusal", func() bool { return p.refuseWaiting(ln, new(door), &r) == 1 })
+	poll.Until(t, "a refusal", func() bool { return p.refuseWaiting(ln, new(listenerGroup), &r) == 1 })
 	if got, err := io.ReadAll(client); err != nil || string(got) != "false "+head {
 		t.Errorf("got %q, %v", got, err)
 	}

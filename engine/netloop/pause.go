@@ -17,7 +17,7 @@ func (c *conn) ReadsPaused() bool { return c.input == inputPaused || c.input == 
 // PauseReads implements loop.Pauser.
 func (c *conn) PauseReads(pause bool) {
 	switch {
-	case c.doomed || c.closed || !c.r.canPause():
+	case c.closePending || c.closed || !c.r.canPause():
 	case pause && c.input == inputOpen:
 		c.setInput(inputPaused, pausedAckTime)
 		c.watchHangUp()
@@ -47,7 +47,7 @@ func (c *conn) checkHangUp() {
 // outlivesInput reports whether c stays open after the peer's FIN, because its
 // handler has more to send.
 func (c *conn) outlivesInput() bool {
-	return !c.doomed && c.input != inputBroken && c.callInputEnd() && !c.doomed
+	return !c.closePending && c.input != inputBroken && c.callInputEnd() && !c.closePending
 }
 
 func (c *conn) callInputEnd() (keepOpen bool) {

@@ -17,14 +17,14 @@ type reactor struct {
 	reactorDriver
 
 	// Owned by the loop.
-	meter    meter
-	rungAt   time.Duration // meter.Busy when a read first found the loop rung; else 0
-	waking   []*conn       // taken from writable, being handled
-	wakingAt int
-	doomed   []*conn           // to be closed, each at most once
-	reasons  map[*conn]error   // errors for OnClose; none for an orderly close
-	windows  map[*conn]*window // of the streams that have outgrown the fixed buffer
-	scratch  []byte            // for input that nobody reads
+	meter       meter
+	wokenAt     time.Duration // meter.Busy when a read first found the loop rung; else 0
+	notifying   []*conn       // taken from writable, being handled
+	notifyingAt int
+	toClose     []*conn           // to be closed, each at most once
+	reasons     map[*conn]error   // errors for OnClose; none for an orderly close
+	windows     map[*conn]*window // of the streams that have outgrown the fixed buffer
+	scratch     []byte            // for input that nobody reads
 
 	// Guarded by mu.
 	mu       sync.Mutex
@@ -50,7 +50,7 @@ func (r *reactor) run() {
 	defer r.meter.leave()
 	r.turn()
 	r.closeSoon() // connections marked after Drain ran
-	r.rungAt = 0
+	r.wokenAt = 0
 }
 
 // turnIsOverdue reports, after a read, whether reads have kept a turn waiting for as long as
@@ -58,13 +58,13 @@ func (r *reactor) run() {
 // a busy loop would spend its time on taking events, and deliver them ever later. When the two
 // alternate, input waits instead, and gets cheaper, because each read then brings more. Loop only.
 func (r *reactor) turnIsOverdue() bool {
-	if !r.loop.IsRung() {
+	if !r.loop.TurnScheduled() {
 		return false
 	}
-	if r.rungAt == 0 {
-		r.rungAt = r.meter.Busy
+	if r.wokenAt == 0 {
+		r.wokenAt = r.meter.Busy
 	}
-	return r.meter.Busy-r.rungAt >= loop.PassBudget
+	return r.meter.Busy-r.wokenAt >= loop.PassBudget
 }
 
 func (r *reactor) turn() {
@@ -73,11 +73,11 @@ func (r *reactor) turn() {
 }
 
 // wake notes that c is writable. Any goroutine.
-func (r *reactor) wake(c *conn) {
+func (r *reactor) noteWritable(c *conn) {
 	r.mu.Lock()
 	r.writable = append(r.writable, c)
 	r.mu.Unlock()
-	r.loop.Ring()
+	r.loop.Wake()
 }
 
 // Drain implements loop.Drainer. It delivers writability events and schedules
@@ -86,7 +86,7 @@ func (r *reactor) Drain(deadline time.Time) (more bool) {
 	r.closeSoon()
 	for n := 1; r.nextWritable(); n++ {
 		if n%drainStride == 0 && !r.loop.Now().Before(deadline) {
-			return r.wakingAt < len(r.waking)
+			return r.notifyingAt < len(r.notifying)
 		}
 	}
 	return false
@@ -94,22 +94,22 @@ func (r *reactor) Drain(deadline time.Time) (more bool) {
 
 // nextWritable passes on one event and reports whether there was one.
 func (r *reactor) nextWritable() bool {
-	if r.wakingAt == len(r.waking) {
-		r.wakingAt = 0
-		spent := r.waking[:0]
+	if r.notifyingAt == len(r.notifying) {
+		r.notifyingAt = 0
+		spent := r.notifying[:0]
 		if cap(spent) > keptList {
 			spent = nil
 		}
 		r.mu.Lock()
-		r.waking, r.writable = r.writable, spent
+		r.notifying, r.writable = r.writable, spent
 		r.mu.Unlock()
-		if len(r.waking) == 0 {
+		if len(r.notifying) == 0 {
 			return false
 		}
 	}
-	c := r.waking[r.wakingAt]
-	r.waking[r.wakingAt] = nil
-	r.wakingAt++
+	c := r.notifying[r.notifyingAt]
+	r.notifying[r.notifyingAt] = nil
+	r.notifyingAt++
 	c.becameWritable()
 	return true
 }
@@ -119,22 +119,22 @@ func (r *reactor) closeSome() {
 	r.meter.enter()
 	defer r.meter.leave()
 	deadline := r.loop.Now().Add(loop.PassBudget)
-	for n := 1; len(r.doomed) > 0; n++ {
-		r.closeDoomed()
-		if n%drainStride == 0 && len(r.doomed) > 0 && !r.loop.Now().Before(deadline) {
-			r.loop.Ring() // let the sockets run first
+	for n := 1; len(r.toClose) > 0; n++ {
+		r.closeNext()
+		if n%drainStride == 0 && len(r.toClose) > 0 && !r.loop.Now().Before(deadline) {
+			r.loop.Wake() // let the sockets run first
 			break
 		}
 	}
 }
 
-func (r *reactor) closeDoomed() {
-	last := len(r.doomed) - 1
-	c := r.doomed[last]
-	r.doomed[last] = nil
-	r.doomed = r.doomed[:last]
-	if last == 0 && cap(r.doomed) > keptList {
-		r.doomed = nil
+func (r *reactor) closeNext() {
+	last := len(r.toClose) - 1
+	c := r.toClose[last]
+	r.toClose[last] = nil
+	r.toClose = r.toClose[:last]
+	if last == 0 && cap(r.toClose) > keptList {
+		r.toClose = nil
 	}
 	if !c.closed {
 		c.closeNow()

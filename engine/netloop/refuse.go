@@ -66,13 +66,13 @@ func newLingerers(slots int) *lingerers {
 
 // refuse answers nc and closes it such that the peer can read the answer. It
 // takes nc over and blocks for acceptorWait at most.
-func (l *lingerers) refuse(nc net.Conn, d *door) {
+func (l *lingerers) refuse(nc net.Conn, d *listenerGroup) {
 	if len(d.Layers) > 0 {
 		l.refuseLayered(nc, d)
 		return
 	}
 	if l.refuser.respond != nil && l.take() {
-		l.linger(nc, l.refuser.answerParked)
+		l.linger(nc, l.refuser.answerInBackground)
 		return
 	}
 	finished := true
@@ -89,7 +89,7 @@ func (l *lingerers) refuse(nc net.Conn, d *door) {
 
 // refuseLayered is refuse for a door with layers. Those need a goroutine, so
 // without a slot nc is just closed, which clients retry.
-func (l *lingerers) refuseLayered(nc net.Conn, d *door) {
+func (l *lingerers) refuseLayered(nc net.Conn, d *listenerGroup) {
 	if !l.take() {
 		_ = nc.Close()
 		return
@@ -162,7 +162,7 @@ func (l *lingerers) stop() {
 // since closing with unread input sends a RST and drops what the kernel has yet
 // to send (RFC 1122, 4.2.2.13). When the peer is still sending, the socket
 // lingers. Loop only, before the reactor closes the descriptor.
-func (s *Server) settle(c *conn) {
+func (s *Server) prepareClose(c *conn) {
 	n, finished := discardInput(c.fd, c.r.discardBuffer(), arrivedBytes)
 	if finished || n == 0 {
 		return
@@ -212,7 +212,7 @@ func (p *spare) emptyLocked() {
 
 // refuseWaiting accepts and refuses connections that wait in ln and returns how
 // many.
-func (p *spare) refuseWaiting(ln net.Listener, d *door, r *refuser) (n int64) {
+func (p *spare) refuseWaiting(ln net.Listener, d *listenerGroup, r *refuser) (n int64) {
 	sc, ok := ln.(syscall.Conn)
 	if !ok {
 		return 0

@@ -20,7 +20,7 @@ type Server struct {
 	cfg      Config
 	log      *slog.Logger
 	clock    loop.Clock
-	doors    []*door
+	groups   []*listenerGroup
 	limits   Limits
 	reactors []*reactor
 	spare    *spare
@@ -95,8 +95,8 @@ func New(cfg Config, clock loop.Clock, accept loop.AcceptFunc) (*Server, error) 
 		stopped: make(chan struct{}), dead: make(chan struct{}),
 		checkEvery: livenessEvery, deadChecks: livenessChecks,
 	}
-	for i, d := range cfg.doors() {
-		s.doors = append(s.doors, newDoor(i, d, accept))
+	for i, d := range cfg.groups() {
+		s.groups = append(s.groups, newListenerGroup(i, d, accept))
 	}
 	for i := range cfg.Loops {
 		r := &reactor{srv: s, loop: loop.New(i, clock, s.fail), reasons: map[*conn]error{}}
@@ -130,7 +130,7 @@ func (s *Server) Listen() error {
 	default:
 		return ErrAlreadyListening
 	}
-	lns, err := listenDoors(s.doors)
+	lns, err := listenGroups(s.groups)
 	if err != nil {
 		return err
 	}
@@ -213,7 +213,7 @@ func (s *Server) start() error {
 	s.phase = serving
 	s.spare.fill()
 	s.background.Go(s.checkLiveness)
-	for _, d := range s.doors {
+	for _, d := range s.groups {
 		for _, ln := range d.bound {
 			s.acceptors.Add(1)
 			s.accepting.Go(func() {

@@ -117,7 +117,7 @@ func TestStopClosesAll(t *testing.T) {
 		wantErr(t, "OnClose", recv(t, "OnClose", p.closed), ErrStopped)
 	}
 	for _, l := range s.Loops() { // rung after the end: harmless (NETLOOP-4)
-		l.Ring()
+		l.Wake()
 	}
 }
 
@@ -231,7 +231,7 @@ func TestEvenPlacement(t *testing.T) {
 
 // Posts from many goroutines all run, each goroutine's in order, those made
 // before Serve too.
-func TestDoorbell(t *testing.T) {
+func TestWakeUpSocket(t *testing.T) {
 	const posters, posts = 16, 2000
 	var early atomic.Int64
 	s := serve(t, Config{Loops: 2}, echo, func(s *Server) {

@@ -66,7 +66,7 @@ func TestFullReadIsABurst(t *testing.T) {
 func TestBusyLoopReads(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	s := serve(t, Config{}, echo, func(s *Server) { s.Loops()[0].AddDrainer(endless{}) })
-	s.Loops()[0].Ring()
+	s.Loops()[0].Wake()
 	c := s.dial(t)
 	for range 3 {
 		send(t, c, "x")

@@ -45,18 +45,18 @@ func TestNoStaleEvents(t *testing.T) {
 		}
 	}))
 	first := s.dial(t)
-	keeper := recv(t, "connection", peers)
-	var doomed []*peer
+	wakeSocket := recv(t, "connection", peers)
+	var closePending []*peer
 	var conns []net.Conn
 	for range 20 {
 		conns = append(conns, s.dial(t))
-		doomed = append(doomed, recv(t, "connection", peers))
+		closePending = append(closePending, recv(t, "connection", peers))
 	}
 	send(t, first, "b")
 	recv(t, "input", in)
 	// While the loop is held: the doorbell rings, then input comes for all.
-	_ = keeper.l.Post(func() {
-		for _, p := range doomed {
+	_ = wakeSocket.l.Post(func() {
+		for _, p := range closePending {
 			p.Close()
 		}
 	})
@@ -66,12 +66,12 @@ func TestNoStaleEvents(t *testing.T) {
 		}
 	}
 	close(gate)
-	for _, p := range doomed {
+	for _, p := range closePending {
 		recv(t, "close", p.closed)
 	}
 	// What came behind the last close has been looked at once this has run.
 	done := make(chan struct{})
-	_ = keeper.l.Post(func() { close(done) })
+	_ = wakeSocket.l.Post(func() { close(done) })
 	recv(t, "a further turn", done)
 	if text := log.String(); strings.Contains(text, "stale connection") {
 		t.Errorf("%d warnings, the first: %.200s", strings.Count(text, "stale connection"), text)

@@ -77,7 +77,7 @@ func TestNoAllocations(t *testing.T) {
 	}
 	if n := testing.AllocsPerRun(1000, func() {
 		c.armed = true
-		r.wake(c)
+		r.noteWritable(c)
 		r.Drain(time.Time{})
 		r.Drain(time.Time{})
 	}); n != 0 || calls == 0 {

@@ -43,7 +43,7 @@ func (c *Conn) sampleBacklog() {
 		s.heardAt = max(s.heardAt, last.at)
 		s.wasBusy = true
 	}
-	pending := c.takenBytes() + c.owed() - received
+	pending := c.takenBytes() + c.unsentBytes() - received
 	s.backlog = backlogSample{at: now, received: uint32(received), pending: uint32(pending)}
 }
 

@@ -9,7 +9,7 @@ import (
 
 // Gate decides how many connections a client address may have. Its methods are
 // called on the loops and must not block.
-type Gate interface {
+type AddressLimiter interface {
 	// Acquire counts a connection of addr and reports whether it may be served.
 	Acquire(addr netip.Addr) bool
 	// Release undoes a successful Acquire.
@@ -25,7 +25,7 @@ type Gate interface {
 // request head.
 const overCapWait = time.Second
 
-func (w *Worker) gateReason() string {
+func (w *Worker) addressLimitReason() string {
 	const tooMany = "too many connections from this address"
 	if w.cfg.GateLimit == "" {
 		return tooMany
@@ -56,7 +56,7 @@ func (c *Conn) admit() {
 // refuseSilent refuses a connection over the cap that sent no request in time.
 func (c *Conn) refuseSilent() {
 	c.w.stats.PerAddress++
-	c.refuse(429, c.w.gateReason())
+	c.refuse(429, c.w.addressLimitReason())
 }
 
 // recount counts the connection against the client that a trusted proxy names

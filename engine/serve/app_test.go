@@ -313,14 +313,14 @@ func newEntry(frame string) *stream.Entry { return stream.NewEntry(event{}, []by
 // publish appends an event whose frame is given, and lets the loop serve it.
 func (r *rig) publish(frame []byte) {
 	r.log.Append(newEntry(string(frame)))
-	r.loop.Ring()
+	r.loop.Wake()
 	r.run()
 }
 
 // subscribe makes the peer a live subscriber of everything.
 func (p *recorder) subscribe() {
 	p.peer.Subscribe(&fanout.Sub{ID: "s", Selector: everything{}}, fanout.Plan{}, nil)
-	p.peer.c.w.loop.Ring()
+	p.peer.c.w.loop.Wake()
 }
 
 // seconds is n seconds.

@@ -28,9 +28,9 @@ func TestPeerCloses(t *testing.T) {
 	}
 }
 
-// TestPeerClosesWhileOwed: what is owed is dropped but for the frame that is
+// TestPeerClosesWithUnsentOutput: what is owed is dropped but for the frame that is
 // partly written.
-func TestPeerClosesWhileOwed(t *testing.T) {
+func TestPeerClosesWithUnsentOutput(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s, p := openSocket(r, a)

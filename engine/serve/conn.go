@@ -40,7 +40,7 @@ type Conn struct {
 	held      *heldInput
 	peer      *Peer
 	socket    *socket
-	owes      *progress // of the output; nil when nothing is owed
+	sending   *progress // of the output; nil when nothing is owed
 
 	timer loop.Timer
 	due   [dueKinds]instant // 0 for none
@@ -124,7 +124,7 @@ func (c *Conn) OnData(p []byte) {
 			c.hold(p)
 		}
 	}
-	c.pace()
+	c.updateReadPause()
 }
 
 // OnWritable implements loop.Handler.
@@ -149,11 +149,11 @@ func (c *Conn) flush() {
 
 // afterWrite updates the connection's state after its output has changed.
 func (c *Conn) afterWrite() {
-	owed := c.owed()
-	if owed > 0 {
+	unsent := c.unsentBytes()
+	if unsent > 0 {
 		c.watchStall()
-		if c.owes != nil {
-			c.owes.releaseLoans(c.out.TakenBytes())
+		if c.sending != nil {
+			c.sending.releaseLoans(c.out.TakenBytes())
 		}
 	} else {
 		c.clearDeadline(dueStall)
@@ -162,17 +162,17 @@ func (c *Conn) afterWrite() {
 	switch {
 	case c.out.Dead():
 		// The transport has failed; its loop reports the close.
-	case c.phase == phaseFlush && owed == 0:
+	case c.phase == phaseFlush && unsent == 0:
 		c.finish()
-	case c.phase == phaseHTTP && owed <= owedAnswer:
+	case c.phase == phaseHTTP && unsent <= maxUnsentAnswer:
 		c.resume()
-	case c.peer != nil && owed == 0:
+	case c.peer != nil && unsent == 0:
 		c.peer.drained()
 	}
 }
 
 // owed returns the bytes accepted for the peer and not taken by the kernel.
-func (c *Conn) owed() int64 {
+func (c *Conn) unsentBytes() int64 {
 	if c.peer != nil {
 		return c.peer.member.QueuedBytes() + c.coalescedBytes()
 	}
@@ -228,11 +228,11 @@ func (c *Conn) closeAfterFlush() {
 	if c.socket != nil {
 		c.releaseSocket()
 	}
-	c.pace()
+	c.updateReadPause()
 	c.clearDeadline(dueHead)
 	c.clearDeadline(dueBody)
 	c.clearDeadline(dueIdle)
-	if c.owed() == 0 {
+	if c.unsentBytes() == 0 {
 		c.finish()
 		return
 	}

@@ -117,7 +117,7 @@ func (c *Conn) onDue(k dueKind) {
 func (c *Conn) endIdle() {
 	switch {
 	case c.phase != phaseHTTP || c.x != nil:
-	case c.owed() > 0:
+	case c.unsentBytes() > 0:
 		c.setDeadline(dueIdle, c.w.cfg.IdleTimeout)
 	default:
 		c.w.stats.IdleTimeouts++
@@ -135,11 +135,11 @@ func (c *Conn) onCloseTimeout() {
 		if c.phase != phaseFlush {
 			return
 		}
-		if c.owes != nil {
+		if c.sending != nil {
 			progress := c.progress()
-			waitsForLoans := len(c.owes.loans) > 0 && !c.w.stopping
-			if progress != c.owes.flushedAt || waitsForLoans {
-				c.owes.flushedAt = progress
+			waitsForLoans := len(c.sending.loans) > 0 && !c.w.stopping
+			if progress != c.sending.flushedAt || waitsForLoans {
+				c.sending.flushedAt = progress
 				c.setDeadline(dueClose, FlushTimeout)
 				return
 			}
@@ -178,18 +178,18 @@ func (p *progress) releaseLoans(taken int64) {
 }
 
 func (c *Conn) watchProgress() *progress {
-	if c.owes == nil {
-		c.owes = c.w.progresses.get()
+	if c.sending == nil {
+		c.sending = c.w.progresses.get()
 	}
-	return c.owes
+	return c.sending
 }
 
 func (c *Conn) dropProgress() {
-	p := c.owes
+	p := c.sending
 	if p == nil {
 		return
 	}
-	c.owes = nil
+	c.sending = nil
 	p.releaseLoans(math.MaxInt64) // taken, or dropped with the output
 	c.w.progresses.put(p)
 }
@@ -209,13 +209,13 @@ func (c *Conn) watchStall() {
 // checkStall tries a plain write and ends a connection whose peer took nothing
 // for StallTimeout. One that makes any progress is kept (R424).
 func (c *Conn) checkStall() {
-	if c.owed() == 0 {
+	if c.unsentBytes() == 0 {
 		c.afterWrite() // a pass has sent the rest
 		return
 	}
 	c.setDeadline(dueStall, c.retryInterval()) // also marks the output as watched
 	c.flush()
-	if c.phase == phaseGone || c.owed() == 0 {
+	if c.phase == phaseGone || c.unsentBytes() == 0 {
 		return
 	}
 	now := c.w.loop.Now()

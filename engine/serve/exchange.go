@@ -195,11 +195,11 @@ func (x *Exchange) Lend(r *http1.Response, release func()) {
 	if !r.NoBody && !x.isHead {
 		c.out.Send(r.Body)
 	}
-	if owed := c.out.OwedBytes(); owed == 0 {
+	if unsent := c.out.OwedBytes(); unsent == 0 {
 		release()
 	} else {
 		p := c.watchProgress()
-		p.loans = append(p.loans, loan{c.out.TakenBytes() + owed, release})
+		p.loans = append(p.loans, loan{c.out.TakenBytes() + unsent, release})
 		c.watchStall()
 	}
 	x.settle()
@@ -238,7 +238,7 @@ func (x *Exchange) settle() {
 	if c.x != x || !x.responded {
 		return
 	}
-	defer c.pace()
+	defer c.updateReadPause()
 	keepAlive := x.keepAlive && !c.w.stopping
 	if keepAlive && !x.ended {
 		return
@@ -345,7 +345,7 @@ func (x *Exchange) Stream(fields []http1.Field, h StreamHandler, finite bool, be
 	p := c.newPeer(h, finite)
 	p.chunked, p.keepAlive = chunked, keepAlive
 	c.setPhase(phaseStream)
-	c.pace()
+	c.updateReadPause()
 	first := begin(p)
 	res := http1.Response{Status: 200, Fields: fields, Stream: true, Chunked: chunked, KeepAlive: keepAlive || !finite, HTTP10: http10}
 	c.w.buf = http1.AppendResponse(c.w.buf[:0], &res, c.w.date())

@@ -73,11 +73,11 @@ func TestUpgradeWith(t *testing.T) {
 // A peer that is ended with EndStream gets what it is owed and a FIN, and no
 // Close frame.
 func TestEndStreamOfSocket(t *testing.T) {
-	for _, owed := range []bool{false, true} {
+	for _, unsent := range []bool{false, true} {
 		a := &app{}
 		r := newRig(t, a)
 		s, p := openSocket(r, a)
-		if owed {
+		if unsent {
 			s.room = 3
 		}
 		p.peer.Send(serverText("last"))
@@ -86,7 +86,7 @@ func TestEndStreamOfSocket(t *testing.T) {
 		if got := strings.Join(p.log, "|"); got != "close" {
 			t.Errorf("the handler was told %q", got)
 		}
-		if owed {
+		if unsent {
 			s.wantState("open")
 			s.takeAll()
 		}
@@ -101,7 +101,7 @@ func TestEndStreamOfSocket(t *testing.T) {
 }
 
 // What is owed at the end and not taken does not keep the connection.
-func TestEndStreamIsCut(t *testing.T) {
+func TestEndStreamTimesOut(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s, p := openSocket(r, a)

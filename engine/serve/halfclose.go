@@ -54,7 +54,7 @@ func (c *Conn) answering() bool {
 		return false
 	case c.phase == phaseStream:
 		return c.peer != nil && c.peer.member.Finite()
-	case c.owed() > 0:
+	case c.unsentBytes() > 0:
 		return true
 	case c.phase == phaseHTTP:
 		return c.blocked() || c.held != nil

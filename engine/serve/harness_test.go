@@ -90,18 +90,18 @@ func (c *manualClock) next(limit time.Time) func() {
 // rig is one worker with a loop, a clock and sockets that the test drives. The
 // test's goroutine is the loop.
 type rig struct {
-	t      testing.TB
-	clock  *manualClock
-	bell   chan struct{}
-	loop   *loop.Loop
-	log    *stream.Log
-	set    *fanout.Set
-	budget *Budget
-	worker *Worker
-	jobs   *loop.Jobs
-	socks  []*sock
-	faults int64 // panics that the test provoked
-	unix   bool  // peers have no address
+	t       testing.TB
+	clock   *manualClock
+	wakeups chan struct{}
+	loop    *loop.Loop
+	log     *stream.Log
+	set     *fanout.Set
+	budget  *Budget
+	worker  *Worker
+	jobs    *loop.Jobs
+	socks   []*sock
+	faults  int64 // panics that the test provoked
+	unix    bool  // peers have no address
 }
 
 // newRig returns a rig whose requests go to serve. Its end checks that nothing
@@ -113,17 +113,17 @@ func newRig(t testing.TB, h Handler) *rig {
 func newRigConfig(t testing.TB, cfg Config) *rig {
 	t.Helper()
 	r := &rig{
-		t:      t,
-		clock:  &manualClock{now: time.Date(2024, 5, 6, 7, 8, 9, 0, time.UTC)},
-		bell:   make(chan struct{}, 1),
-		budget: cfg.Budget,
-		jobs:   cfg.Jobs,
-		log:    stream.NewLog(1<<12, 64<<20),
+		t:       t,
+		clock:   &manualClock{now: time.Date(2024, 5, 6, 7, 8, 9, 0, time.UTC)},
+		wakeups: make(chan struct{}, 1),
+		budget:  cfg.Budget,
+		jobs:    cfg.Jobs,
+		log:     stream.NewLog(1<<12, 64<<20),
 	}
 	r.loop = loop.New(0, r.clock, func(err error) { t.Errorf("loop: %v", err) })
 	r.loop.Bind(func() error {
 		select {
-		case r.bell <- struct{}{}:
+		case r.wakeups <- struct{}{}:
 		default:
 		}
 		return nil
@@ -175,7 +175,7 @@ func (r *rig) finish() {
 func (r *rig) run() {
 	for {
 		select {
-		case <-r.bell:
+		case <-r.wakeups:
 			r.loop.Turn()
 			continue
 		default:
@@ -196,7 +196,7 @@ func (r *rig) await(what string, cond func() bool) {
 	limit := time.After(patience)
 	for r.run(); !cond(); r.run() {
 		select {
-		case <-r.bell:
+		case <-r.wakeups:
 			r.loop.Turn()
 		case <-limit:
 			r.t.Fatalf("not within %v: %s", patience, what)

@@ -73,7 +73,7 @@ func (c *Conn) resume() {
 		c.w.loop.Later(c.resume)
 		return
 	}
-	defer c.pace()
+	defer c.updateReadPause()
 	if c.held == nil {
 		c.feedHTTP(nil)
 		return

@@ -29,7 +29,7 @@ func (c *Conn) blocked() bool {
 	if c.x != nil {
 		return c.x.ended || (c.x.parked != nil && c.x.parked.ended) // the body is complete but not yet answered
 	}
-	return c.out.OwedBytes() > owedAnswer
+	return c.out.OwedBytes() > maxUnsentAnswer
 }
 
 // parse feeds the parser until the input is used up or has to wait, and returns
@@ -132,7 +132,7 @@ func (c *Conn) begin(h *http1.Head) {
 	// Behind a proxy, only the request names the client, and one connection can carry the
 	// requests of many. So the cap for each address is checked for every request.
 	if !c.recount(h) {
-		x.refuseBusy(429, c.w.gateReason())
+		x.refuseBusy(429, c.w.addressLimitReason())
 		return
 	}
 	x.recordAccess(h)

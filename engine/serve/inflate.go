@@ -136,7 +136,7 @@ func (z *inflater) resume() {
 		return
 	}
 	defer z.x.conn.contain()
-	defer z.x.conn.pace()
+	defer z.x.conn.updateReadPause()
 	z.paused, z.w.inflateWork = false, 0
 	z.run()
 }

@@ -98,7 +98,7 @@ func TestLendComesBackInTurn(t *testing.T) {
 	for a.lent < requests {
 		s.take(50 << 10)
 		if n := a.lent - a.released; n > 2 { // the next one begins before the last is out
-			t.Fatalf("%d of %d bodies are not back, %d bytes are owed", n, a.lent, s.conn().owed())
+			t.Fatalf("%d of %d bodies are not back, %d bytes are owed", n, a.lent, s.conn().unsentBytes())
 		}
 	}
 	s.takeAll()

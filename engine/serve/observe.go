@@ -70,8 +70,8 @@ func (c *Conn) consumer(s fanout.State) Consumer {
 		Remote: c.tr.RemoteAddr(), WebSocket: c.socket != nil, State: s, Handler: c.peer.handler,
 		UnackedBytes: int64(c.tr.UnackedBytes()), Age: max(now.Sub(c.w.timeOf(c.opened)), 0),
 	}
-	if s.QueuedBytes > 0 && c.owes != nil {
-		out.Stalled = now.Sub(c.owes.at)
+	if s.QueuedBytes > 0 && c.sending != nil {
+		out.Stalled = now.Sub(c.sending.at)
 	}
 	if h, ok := c.peer.handler.(FeedHandler); ok {
 		filters := h.Filters()

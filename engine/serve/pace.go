@@ -13,10 +13,10 @@ const (
 	// maxOpenings bounds the queue, which may hold requests of closed connections.
 	// Further requests are served at once.
 	maxOpenings = 1 << 14
-	// openingsRest is the least time between admissions while accepting is behind.
+	// openingsInterval is the least time between admissions while accepting is behind.
 	// Accepting comes first, because no request can pass another in the kernel's
 	// queue.
-	openingsRest = 20 * time.Millisecond
+	openingsInterval = 20 * time.Millisecond
 )
 
 // acceptor is a transport that knows its server's accept queue.
@@ -29,10 +29,10 @@ type openings struct {
 	turn   int64 // that direct counts for
 	direct int   // requests served without waiting
 
-	loop     *loop.Loop // nil until a request has waited
-	acceptor acceptor   // nil if the transport is none
-	restEnd  time.Time
-	rest     loop.Timer
+	loop          *loop.Loop // nil until a request has waited
+	acceptor      acceptor   // nil if the transport is none
+	nextAdmission time.Time
+	timer         loop.Timer
 }
 
 type opening struct {
@@ -88,11 +88,11 @@ func (x *Exchange) openings() *openings {
 
 func (o *openings) add(l *loop.Loop, request opening) {
 	if o.loop == nil { // added now, so that it comes after the deliveries
-		o.loop, o.rest.Fire = l, l.Ring
+		o.loop, o.timer.Fire = l, l.Wake
 		l.AddDrainer(o)
 	}
 	o.queue = append(o.queue, request)
-	l.Ring()
+	l.Wake()
 }
 
 // mustWait counts a request and reports whether it has to join the queue.
@@ -114,11 +114,11 @@ func (o *openings) acceptIsBehind() bool { return o.acceptor != nil && o.accepto
 func (o *openings) Drain(time.Time) (more bool) {
 	if len(o.queue) > 0 && o.acceptIsBehind() {
 		now := o.loop.Now()
-		if now.Before(o.restEnd) {
-			o.loop.Schedule(&o.rest, o.restEnd)
+		if now.Before(o.nextAdmission) {
+			o.loop.Schedule(&o.timer, o.nextAdmission)
 			return false
 		}
-		o.restEnd = now.Add(openingsRest)
+		o.nextAdmission = now.Add(openingsInterval)
 	}
 	for range min(len(o.queue), openingsPerTurn) {
 		first := o.queue[0]

@@ -42,7 +42,7 @@ func TestOtherRequestsPassAHerd(t *testing.T) {
 	publisher.deliver([]byte(post("/echo", "body")))
 	publisher.wantAnswers("OK body|")
 	wantGreeted(t, herd, openingsPerTurn)
-	<-r.bell
+	<-r.wakeups
 	r.loop.Turn()
 	wantGreeted(t, herd, 2*openingsPerTurn)
 	r.run()
@@ -64,7 +64,7 @@ func TestAParkedPublisherPassesAParkedHerd(t *testing.T) {
 	for _, resume := range waiting {
 		resume()
 	}
-	<-r.bell
+	<-r.wakeups
 	r.loop.Turn()
 	publisher.wantAnswers("OK body|")
 	wantGreeted(t, herd, openingsPerTurn)

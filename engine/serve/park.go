@@ -98,7 +98,7 @@ func (x *Exchange) unpark(next Handler) {
 		c.feedSocket(frames)
 	}
 	c.resume()
-	c.pace()
+	c.updateReadPause()
 }
 
 func (x *Exchange) replayPiece() {

@@ -23,7 +23,7 @@ func (c *Conn) paused() bool {
 
 // pace pauses or resumes reading. Call it whenever the result of backedUp may
 // have changed.
-func (c *Conn) pace() {
+func (c *Conn) updateReadPause() {
 	p, pause := c.pauser(), c.backedUp()
 	if p == nil || p.ReadsPaused() == pause {
 		return
@@ -64,7 +64,7 @@ func (x *Exchange) backedUp() bool {
 func (x *Exchange) PauseBody(pause bool) {
 	if x.Alive() {
 		x.bodyPaused = pause
-		x.conn.pace()
+		x.conn.updateReadPause()
 	}
 }
 

@@ -135,7 +135,7 @@ func (p *Peer) QueuedBytes() int64 { return p.member.QueuedBytes() }
 
 // Owes reports whether the output has unsent bytes. It touches less memory than
 // QueuedBytes, which also counts what waits for a pass.
-func (p *Peer) Owes() bool { return p.c.out.OwedBytes() > 0 }
+func (p *Peer) HasUnsent() bool { return p.c.out.OwedBytes() > 0 }
 
 // TakenBytes returns how many bytes the kernel has taken so far.
 func (p *Peer) TakenBytes() int64 { return p.c.out.TakenBytes() }
@@ -184,7 +184,7 @@ func (p *Peer) Urgent(frame []byte) {
 
 // afterSend starts stall detection if bytes remain unsent.
 func (c *Conn) afterSend() {
-	if c.phase < phaseFlush && c.owed() > 0 {
+	if c.phase < phaseFlush && c.unsentBytes() > 0 {
 		c.watchStall()
 	}
 }
@@ -270,7 +270,7 @@ func (p *Peer) Abort() {
 
 // Cut closes the connection at once, in the middle of a frame if need be; what the
 // kernel has is still sent.
-func (p *Peer) Cut() {
+func (p *Peer) CloseNow() {
 	if !p.gone {
 		p.NoteEnd("closed-by-relay")
 		p.c.close()

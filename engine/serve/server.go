@@ -58,9 +58,9 @@ const (
 	// drainBody is the longest body that is read and discarded to keep a
 	// connection alive after an early response.
 	drainBody = 1<<20 + 64<<10
-	// owedAnswer is how much of an answer may be unsent when the next request
+	// maxUnsentAnswer is how much of an answer may be unsent when the next request
 	// is begun.
-	owedAnswer = 64 << 10
+	maxUnsentAnswer = 64 << 10
 )
 
 // Config is what the workers of one server share. Immutable.
@@ -69,7 +69,7 @@ type Config struct {
 	Budget  *Budget
 	Jobs    *loop.Jobs // for Exchange.Go; may be nil
 	Log     *slog.Logger
-	Gate    Gate // may be nil
+	Gate    AddressLimiter // may be nil
 	// Refusals chooses the format of this package's own refusals for a path, which
 	// is nil if unknown. It is called on the loops and by Unavailable. A nil
 	// function or result selects plain text.

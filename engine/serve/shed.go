@@ -46,13 +46,13 @@ func (c *Conn) backlogBytes() int64 {
 	if c.phase == phaseGone {
 		return 0
 	}
-	owed := c.owed()
-	if owed+int64(c.out.UnconfirmedBytes()) < shedBytes {
-		return owed
+	unsent := c.unsentBytes()
+	if unsent+int64(c.out.UnconfirmedBytes()) < shedBytes {
+		return unsent
 	}
 	unacked := int64(c.tr.UnackedBytes())
 	c.out.Confirm(c.takenBytes() - unacked)
-	return owed + unacked
+	return unsent + unacked
 }
 
 // shed resets the connection. After an orderly close, the kernel would keep its buffer.

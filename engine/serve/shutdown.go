@@ -3,9 +3,9 @@ package serve
 // census counts the connections that a shutdown waits for, so that it can ask
 // often without visiting them. Owned by the loop.
 type census struct {
-	requests int // in phaseHTTP
-	fresh    int // of those, the ones before their first request
-	untold   int // peers that were not notified of the shutdown
+	requests   int // in phaseHTTP
+	fresh      int // of those, the ones before their first request
+	unnotified int // peers that were not notified of the shutdown
 }
 
 // addToCensus counts c, or takes it out if n is -1. The two calls enclose
@@ -19,7 +19,7 @@ func (c *Conn) addToCensus(n int) {
 		}
 	}
 	if c.peer != nil && !c.notified {
-		all.untold += n
+		all.unnotified += n
 	}
 }
 
@@ -46,8 +46,8 @@ func (c *Conn) mark(flag *bool) {
 
 // telling is the progress of TellPeers. Owned by the loop.
 type telling struct {
-	walk     // keeps its place between calls
-	owed int // peers still to notify; the walk is in progress while there are any
+	walk          // keeps its place between calls
+	remaining int // peers still to notify; the walk is in progress while there are any
 }
 
 // Shutdown is StopServing followed by TellPeers for all peers (R461 to R463).
@@ -73,27 +73,27 @@ func (w *Worker) StopServing() {
 // several turns if there are many.
 func (w *Worker) TellPeers(count int) {
 	t := &w.telling
-	idle := t.owed == 0
-	t.owed += max(min(count, w.PeersLeft()), 0)
+	idle := t.remaining == 0
+	t.remaining += max(min(count, w.PeersLeft()), 0)
 	if idle {
-		t.visit, t.done = w.tell, w.tellRest
-		w.tellRest()
+		t.visit, t.done = w.tell, w.notifyRemaining
+		w.notifyRemaining()
 	}
 }
 
 func (w *Worker) tell(c *Conn) (more bool) {
 	if c.peer != nil && !c.notified {
-		w.telling.owed--
+		w.telling.remaining--
 		c.shutdown()
 	}
-	return w.telling.owed > 0
+	return w.telling.remaining > 0
 }
 
-// tellRest starts the walk if peers are owed a notice. After the end of the list
+// notifyRemaining starts the walk if peers are owed a notice. After the end of the list
 // it begins again, for the peers that have come meanwhile.
-func (w *Worker) tellRest() {
+func (w *Worker) notifyRemaining() {
 	t := &w.telling
-	if t.owed = min(t.owed, w.census.untold); t.owed == 0 {
+	if t.remaining = min(t.remaining, w.census.unnotified); t.remaining == 0 {
 		return
 	}
 	if t.next == nil {
@@ -110,7 +110,7 @@ func (w *Worker) RequestsLeft() (left int) { return w.census.requests }
 func (w *Worker) NewConns() (n int) { return w.census.fresh }
 
 // PeersLeft returns how many peers TellPeers has not been asked to notify.
-func (w *Worker) PeersLeft() (left int) { return max(w.census.untold-w.telling.owed, 0) }
+func (w *Worker) PeersLeft() (left int) { return max(w.census.unnotified-w.telling.remaining, 0) }
 
 // CloseAll resets every connection that is left, in one turn.
 func (w *Worker) CloseAll() {

@@ -28,8 +28,8 @@ func TestRestHoldsNothing(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s, p := openSocket(r, a)
-	if c := s.conn(); c.parser != nil || c.x != nil || c.held != nil || c.owes != nil {
-		t.Errorf("after the upgrade: parser %v, exchange %v, held %v, progress %v", c.parser, c.x, c.held, c.owes)
+	if c := s.conn(); c.parser != nil || c.x != nil || c.held != nil || c.sending != nil {
+		t.Errorf("after the upgrade: parser %v, exchange %v, held %v, progress %v", c.parser, c.x, c.held, c.sending)
 	}
 	frame := textFrame("message") + pingFrame("ping")
 	for i := range frame { // cut at every byte, with the rest behind it

@@ -182,7 +182,7 @@ func (p *Peer) list(s fanout.State) Listed {
 	if received != l.received || s.LagEvents+s.QueuedBytes+out.UnackedBytes == 0 {
 		l.received, l.moved = received, now
 	}
-	if c.owes == nil || c.owes.taken != c.takenBytes() {
+	if c.sending == nil || c.sending.taken != c.takenBytes() {
 		out.Stalled = 0
 	}
 	if out.UnackedBytes > 0 {

@@ -13,9 +13,9 @@ const (
 	socketShare = 4
 	// backlogShare is how much released input is handled in one turn.
 	backlogShare = 32 << 10
-	// pongsOwed is how many pongs may wait for a peer that does not read; more
+	// maxUnsentPongs is how many pongs may wait for a peer that does not read; more
 	// are left out (RFC 6455 section 5.5.3).
-	pongsOwed = 16
+	maxUnsentPongs = 16
 	// CloseTimeout is how long a peer may take to finish the closing handshake
 	// (R462); BackpressureTimeout the same for one that did not read (R428).
 	CloseTimeout        = 2 * time.Second
@@ -55,7 +55,7 @@ type unread struct {
 // pongs tracks possibly unsent pongs by the output offset at which each is
 // written.
 type pongs struct {
-	outAt [pongsOwed]int64
+	outAt [maxUnsentPongs]int64
 	count int
 }
 
@@ -285,7 +285,7 @@ func (c *Conn) dropReader() {
 // chargeSocket adjusts the socket's budget reservation to the input it holds
 // (R46).
 func (c *Conn) chargeSocket() {
-	defer c.pace()
+	defer c.updateReadPause()
 	s := c.socket
 	var held, part int64
 	if s.input != nil {
@@ -385,19 +385,19 @@ func (c *Conn) pong(payload []byte) {
 		return
 	}
 	s := c.socket
-	if s.pongs != nil && s.pongs.forget(c.out.TakenBytes()) == pongsOwed {
+	if s.pongs != nil && s.pongs.forget(c.out.TakenBytes()) == maxUnsentPongs {
 		return
 	}
 	c.peer.Urgent(wsframe.AppendPong(nil, payload))
-	owed := c.out.OwedBytes()
-	if owed == 0 {
+	unsent := c.out.OwedBytes()
+	if unsent == 0 {
 		s.pongs = nil
 		return
 	}
 	if s.pongs == nil {
 		s.pongs = new(pongs)
 	}
-	s.pongs.add(c.out.TakenBytes() + owed)
+	s.pongs.add(c.out.TakenBytes() + unsent)
 }
 
 // forget drops the pongs that were written and returns how many remain.

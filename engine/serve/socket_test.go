@@ -145,9 +145,9 @@ func TestPong(t *testing.T) {
 	}
 }
 
-// TestPongsOwed: at most 16 pongs wait for a peer that does not read; one that
+// TestUnsentPongsAreBounded: at most 16 pongs wait for a peer that does not read; one that
 // reads, however slowly, goes on getting them.
-func TestPongsOwed(t *testing.T) {
+func TestUnsentPongsAreBounded(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s, p := openSocket(r, a)
@@ -158,7 +158,7 @@ func TestPongsOwed(t *testing.T) {
 	}
 	s.takeAll()
 	got := s.frames()
-	if n := strings.Count(got, "pong:"); n != pongsOwed || !strings.HasPrefix(got, "pong:0|pong:1|") {
+	if n := strings.Count(got, "pong:"); n != maxUnsentPongs || !strings.HasPrefix(got, "pong:0|pong:1|") {
 		t.Errorf("%d pongs were owed: %q", n, got)
 	}
 	s.send(pingFrame("again"))

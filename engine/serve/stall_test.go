@@ -24,7 +24,7 @@ func forBothPeers(t *testing.T, f func(t *testing.T, r *rig, s *sock, p *recorde
 }
 
 // owings are the ways in which a peer comes to be owed bytes.
-var owings = map[string]func(r *rig, p *recorder){
+var waysToQueue = map[string]func(r *rig, p *recorder){
 	"send": func(_ *rig, p *recorder) { p.peer.Send(serverText("sent")) },
 	"live": func(r *rig, p *recorder) {
 		p.subscribe()
@@ -37,7 +37,7 @@ var owings = map[string]func(r *rig, p *recorder){
 // bytes is given up, once; a plain write is tried every 10 s.
 // Covers R424.
 func TestStalledPeerIsGivenUpOnce(t *testing.T) {
-	for name, owe := range owings {
+	for name, queue := range waysToQueue {
 		t.Run(name, func(t *testing.T) {
 			forBothPeers(t, func(t *testing.T, r *rig, s *sock, p *recorder) {
 				p.hook = func(event string) {
@@ -49,7 +49,7 @@ func TestStalledPeerIsGivenUpOnce(t *testing.T) {
 				s.room = 0
 				s.unacked = 5000
 				before := s.writes
-				owe(r, p)
+				queue(r, p)
 				r.pass(StallTimeout - seconds(1))
 				if p.count("stalled") != 0 {
 					t.Fatal("given up too early")
@@ -83,11 +83,11 @@ func TestTakenOrAcknowledgedBytesAreProgress(t *testing.T) {
 		"acknowledged": func(s *sock) { s.unacked-- },
 		"taken unseen": func(s *sock) { s.room = 1 }, // no OnWritable
 	} {
-		for how, owe := range owings {
+		for how, queue := range waysToQueue {
 			t.Run(name+"/"+how, func(t *testing.T) {
 				forBothPeers(t, func(t *testing.T, r *rig, s *sock, p *recorder) {
 					s.room, s.unacked = 0, 5000
-					owe(r, p)
+					queue(r, p)
 					for range 10 {
 						p.peer.Send(serverText(strings.Repeat("x", 20)))
 					}

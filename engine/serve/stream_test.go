@@ -352,7 +352,7 @@ func TestNotifyDrainedAfterPass(t *testing.T) {
 	if p.count("drained") != 0 {
 		t.Error("told although a reply waits")
 	}
-	r.loop.Ring()
+	r.loop.Wake()
 	r.run()
 	if _, body := headOf(t, s); body != "event reply " {
 		t.Errorf("body %q", body)

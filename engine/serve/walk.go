@@ -37,7 +37,7 @@ type walks struct {
 func (ws *walks) start(k *walk) {
 	ws.list = append(ws.list, k)
 	if ws.stride(k) {
-		ws.loop.Ring()
+		ws.loop.Wake()
 	}
 }
 

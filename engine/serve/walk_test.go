@@ -20,51 +20,51 @@ func (r *rig) checkCensus() {
 	}
 }
 
-const crowdPeers = 20 * walkStride
+const peerCount = 20 * walkStride
 
 // crowd is a rig with many peers. Each call of their handlers uses up the time of
 // a turn, so a turn has one stride.
-type crowd struct {
+type manyPeers struct {
 	*rig
-	visits map[*crowdPeer]int
+	visits map[*countedPeer]int
 	calls  int
 }
 
-type crowdPeer struct {
+type countedPeer struct {
 	feedPeer
-	crowd *crowd
+	manyPeers *manyPeers
 }
 
-func (p *crowdPeer) visited() {
-	p.crowd.visits[p]++
-	p.crowd.calls++
-	p.crowd.clock.now = p.crowd.clock.now.Add(walkBudget)
+func (p *countedPeer) visited() {
+	p.manyPeers.visits[p]++
+	p.manyPeers.calls++
+	p.manyPeers.clock.now = p.manyPeers.clock.now.Add(walkBudget)
 }
 
-func (p *crowdPeer) EndIfRevoked() { p.visited() }
-func (p *crowdPeer) OnShutdown()   { p.visited() }
+func (p *countedPeer) EndIfRevoked() { p.visited() }
+func (p *countedPeer) OnShutdown()   { p.visited() }
 
-func (p *crowdPeer) Lag() (int64, bool) {
+func (p *countedPeer) Lag() (int64, bool) {
 	p.visited()
 	return 1, true
 }
 
-func newCrowd(t *testing.T) *crowd {
-	c := &crowd{visits: map[*crowdPeer]int{}}
+func newManyPeers(t *testing.T) *manyPeers {
+	c := &manyPeers{visits: map[*countedPeer]int{}}
 	c.rig = newRig(t, handlerFunc(func(x *Exchange) {
-		x.Stream(nil, &crowdPeer{crowd: c}, false, func(*Peer) []byte { return []byte(":\n\n") })
+		x.Stream(nil, &countedPeer{manyPeers: c}, false, func(*Peer) []byte { return []byte(":\n\n") })
 	}))
-	for range crowdPeers {
+	for range peerCount {
 		c.join()
 	}
 	return c
 }
 
-func (c *crowd) join() { c.dial().send("GET / HTTP/1.1\r\nHost: h\r\n\r\n") }
+func (c *manyPeers) join() { c.dial().send("GET / HTTP/1.1\r\nHost: h\r\n\r\n") }
 
 // finishWalks turns the loop until no walk is left. No turn may visit more than
 // one stride of peers for the first time.
-func (c *crowd) finishWalks(between func()) {
+func (c *manyPeers) finishWalks(between func()) {
 	c.t.Helper()
 	for seen := 0; ; c.loop.Turn() {
 		if n := len(c.visits) - seen; n > walkStride {
@@ -83,24 +83,24 @@ func TestWalksTakeTurns(t *testing.T) {
 	ctx, answers := t.Context(), 0
 	for name, start := range map[string]func(*Worker){
 		"revocation": (*Worker).EndRevoked,
-		"shutdown":   func(w *Worker) { w.TellPeers(crowdPeers) },
+		"shutdown":   func(w *Worker) { w.TellPeers(peerCount) },
 		"metrics": func(w *Worker) {
-			w.SurveyConsumers(crowdPeers, func(fanout.State) {}).Run(ctx, func(list []Consumer) { answers += min(len(list), 1) })
+			w.SurveyConsumers(peerCount, func(fanout.State) {}).Run(ctx, func(list []Consumer) { answers += min(len(list), 1) })
 		},
 		"slowest": func(w *Worker) {
 			w.SurveySlowest(100, 1, "").Run(ctx, func(list []Listed) { answers += min(len(list), 1) })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, unseen := newCrowd(t), 0
+			c, unseen := newManyPeers(t), 0
 			start(c.worker)
 			c.finishWalks(func() {
 				c.worker.walks.list[0].next.tr.(*sock).end(nil)
 				c.worker.first.tr.(*sock).end(nil)
 				unseen++
 			})
-			if len(c.visits) != crowdPeers-unseen {
-				t.Errorf("%d peers were visited, want %d", len(c.visits), crowdPeers-unseen)
+			if len(c.visits) != peerCount-unseen {
+				t.Errorf("%d peers were visited, want %d", len(c.visits), peerCount-unseen)
 			}
 			for p := range c.worker.listed.peers {
 				if p.gone {
@@ -117,18 +117,18 @@ func TestWalksTakeTurns(t *testing.T) {
 // TestRevocationDuringAWalk: a peer that was checked before a second reload is
 // checked again, and many reloads share that walk.
 func TestRevocationDuringAWalk(t *testing.T) {
-	c := newCrowd(t)
+	c := newManyPeers(t)
 	for range 5 {
 		c.worker.EndRevoked()
 	}
 	c.finishWalks(func() {})
-	if c.calls != 2*crowdPeers {
-		t.Errorf("%d checks of %d peers", c.calls, crowdPeers)
+	if c.calls != 2*peerCount {
+		t.Errorf("%d checks of %d peers", c.calls, peerCount)
 	}
 }
 
 func TestSurveyEndsWithItsContext(t *testing.T) {
-	c := newCrowd(t)
+	c := newManyPeers(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	c.worker.SurveyConsumers(1, func(fanout.State) {}).Run(ctx, func([]Consumer) { t.Error("it answered") })
 	c.finishWalks(cancel)
@@ -140,9 +140,9 @@ func TestSurveyEndsWithItsContext(t *testing.T) {
 // TestDrainWindowKeepsItsPlace: a step of the drain window does not pass the peers
 // of earlier steps again, and one that comes late is told too.
 func TestDrainWindowKeepsItsPlace(t *testing.T) {
-	c := newCrowd(t)
-	for told := walkStride; told < crowdPeers; told += walkStride {
-		if c.worker.TellPeers(walkStride); c.calls != told || c.worker.PeersLeft() != crowdPeers-told {
+	c := newManyPeers(t)
+	for told := walkStride; told < peerCount; told += walkStride {
+		if c.worker.TellPeers(walkStride); c.calls != told || c.worker.PeersLeft() != peerCount-told {
 			t.Fatalf("%d peers were told and %d are left, want %d told", c.calls, c.worker.PeersLeft(), told)
 		}
 	}
@@ -150,18 +150,18 @@ func TestDrainWindowKeepsItsPlace(t *testing.T) {
 	c.join()
 	c.worker.Shutdown()
 	c.run()
-	if c.calls != crowdPeers || len(c.visits) != crowdPeers || c.worker.PeersLeft() != 0 {
-		t.Errorf("%d notices for %d of %d peers", c.calls, len(c.visits), crowdPeers)
+	if c.calls != peerCount || len(c.visits) != peerCount || c.worker.PeersLeft() != 0 {
+		t.Errorf("%d notices for %d of %d peers", c.calls, len(c.visits), peerCount)
 	}
 }
 
 func TestStopServingTakesTurns(t *testing.T) {
 	r := newRig(t, &app{})
-	for range crowdPeers {
+	for range peerCount {
 		r.dial()
 	}
-	if r.worker.StopServing(); r.worker.NewConns() != crowdPeers-walkStride {
-		t.Errorf("%d of %d connections are left after one stride", r.worker.NewConns(), crowdPeers)
+	if r.worker.StopServing(); r.worker.NewConns() != peerCount-walkStride {
+		t.Errorf("%d of %d connections are left after one stride", r.worker.NewConns(), peerCount)
 	}
 	if r.run(); r.worker.RequestsLeft() != 0 {
 		t.Errorf("%d connections are left", r.worker.RequestsLeft())

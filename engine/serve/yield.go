@@ -21,7 +21,7 @@ func (w *Worker) yield(f func()) {
 		w.loop.AddDrainer(w.yielded)
 	}
 	w.yielded.queue = append(w.yielded.queue, f)
-	w.loop.Ring()
+	w.loop.Wake()
 }
 
 // Drain implements loop.Drainer. It runs at least one function, and none that is

@@ -139,7 +139,7 @@ func (s *buffer) exhausted(r stream.Sequence, before stream.Pos) (bool, stream.S
 	if r.Seq < 0 || !r.Less(s.floor) || (s.whole && r.Seq == 0) {
 		return false, stream.Sequence{}
 	}
-	_, first := s.order.owed(place{}, before)
+	_, first := s.order.firstBefore(place{}, before)
 	switch {
 	case first == nil:
 		return true, s.floor.Next()

@@ -71,13 +71,13 @@ type Buffers struct {
 	evict sync.Mutex
 
 	// Guarded by evict.
-	young       int                       // names in the young generation of the history
-	old         int                       // names that the old one began with
-	longestName int                       // of any session so far, in bytes
-	pressure    int                       // see thrashing
-	returner    *buffer                   // the last session that returned, while it is held
-	sparse      func(session string) bool // see ExpectSkips; may be nil
-	protected   func(session string) bool // see Protect; may be nil
+	young        int                       // names in the young generation of the history
+	old          int                       // names that the old one began with
+	longestName  int                       // of any session so far, in bytes
+	pressure     int                       // see thrashing
+	lastReturned *buffer                   // the last session that returned, while it is held
+	sparse       func(session string) bool // see ExpectSkips; may be nil
+	protected    func(session string) bool // see Protect; may be nil
 
 	shards  [Shards]shard
 	holders [Shards]holders // apart from the shards, which every insert writes to
@@ -90,7 +90,7 @@ type Buffers struct {
 	bytes    atomic.Int64
 
 	lastLoss atomic.Uint64 // a stream.Pos; changed under evict
-	lastHole atomic.Uint64 // a stream.Pos; see NoteThinned
+	lastHole atomic.Uint64 // a stream.Pos; see NoteSparseLog
 	rewinds  atomic.Bool   // see ExpectRewinds
 }
 
@@ -215,7 +215,7 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 		b.makeRoomLocked(returned, past.written)
 	}
 	if returned {
-		b.returner = s
+		b.lastReturned = s
 	}
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -244,7 +244,7 @@ func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key) (o O
 	}
 	if s.holeBefore(pointOf(e)) {
 		s.lastHole = e.Pos()
-		b.NoteThinned(e.Pos())
+		b.NoteSparseLog(e.Pos())
 	}
 	if o.Buffered {
 		s.noteHoleAbove(e)

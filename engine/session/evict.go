@@ -22,19 +22,19 @@ func (b *Buffers) makeRoomLocked(returned bool, written stream.Pos) {
 	}
 	list := b.spareLocked()
 	gradual := b.cfg.Gradual && returned && b.pressure >= thrashing
-	if !gradual || !b.dropReturnerLocked(list, written) {
+	if !gradual || !b.dropLastReturnedLocked(list, written) {
 		b.dropOldestLocked(list)
 	}
 	b.ageHistoryLocked()
 }
 
-// dropReturnerLocked drops the last session that returned, so that the sessions
+// dropLastReturnedLocked drops the last session that returned, so that the sessions
 // over the limit take turns in one place, and reports whether it did. It
 // declines if the least recently written session holds fewer entries, or has
 // been idle since before written and so has probably finished. The caller holds
 // evict.
-func (b *Buffers) dropReturnerLocked(list int, written stream.Pos) bool {
-	s := b.returner
+func (b *Buffers) dropLastReturnedLocked(list int, written stream.Pos) bool {
+	s := b.lastReturned
 	if s == nil || (list == everySession && b.protectsLocked(s)) {
 		return false
 	}
@@ -88,8 +88,8 @@ func (b *Buffers) removeLocked(sh *shard, s *buffer) {
 	}
 	b.countLocked(s.size(), size{})
 	b.sessions.Add(-1)
-	if b.returner == s {
-		b.returner = nil
+	if b.lastReturned == s {
+		b.lastReturned = nil
 	}
 }
 

@@ -34,7 +34,7 @@ func TestGradualEviction(t *testing.T) {
 				evicted = append(evicted, name)
 			}
 		}
-		pair := []string{evicted[0], b.returner.name}
+		pair := []string{evicted[0], b.lastReturned.name}
 		for seq := range int64(5) {
 			w.run(pair[0], 1, seq, seq)
 			w.run(pair[1], 1, seq, seq)

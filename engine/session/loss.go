@@ -43,15 +43,15 @@ func (s *buffer) skipsAfterUnknown(after, next stream.Sequence) bool {
 	return !s.sparse && after.Seq >= 0 && after.Next().Less(next) && (after != s.floor || next.Seq > 0)
 }
 
-// LastLoss returns the highest position that was given to NoteLoss or NoteThinned, or whose
+// LastLoss returns the highest position that was given to NoteLoss or NoteSparseLog, or whose
 // entry revealed a loss, or 0. Any goroutine.
 func (b *Buffers) LastLoss() stream.Pos {
 	return stream.Pos(max(b.lastLoss.Load(), b.lastHole.Load()))
 }
 
-// NoteThinned records that the log lacks entries before position at, so that only the
+// NoteSparseLog records that the log lacks entries before position at, so that only the
 // buffers can tell a reader what it has missed. Any goroutine.
-func (b *Buffers) NoteThinned(at stream.Pos) {
+func (b *Buffers) NoteSparseLog(at stream.Pos) {
 	for {
 		if old := b.lastHole.Load(); old >= uint64(at) || b.lastHole.CompareAndSwap(old, uint64(at)) {
 			return
@@ -76,7 +76,7 @@ func (b *Buffers) inheritLoss(s *buffer, e *stream.Entry, past eviction, returne
 	s.loss = loss{since: at, pending: at, upTo: e.Sequence}
 	if returned && !s.sparse && past.written < at && past.highest.Next().Less(e.Sequence) {
 		s.lost = e.Pos()
-		b.NoteThinned(e.Pos())
+		b.NoteSparseLog(e.Pos())
 	}
 }
 
@@ -113,7 +113,7 @@ func (s *buffer) noteHoleAbove(e *stream.Entry) {
 	if s.loss.since == 0 || !e.Less(s.floor) {
 		return
 	}
-	_, next := s.order.owed(s.order.above(pointOf(e)), e.Pos())
+	_, next := s.order.firstBefore(s.order.above(pointOf(e)), e.Pos())
 	if next != nil && s.holeBefore(pointOf(next)) {
 		s.lastHole = max(s.lastHole, next.Pos())
 	}

@@ -65,12 +65,12 @@ type Step struct {
 
 // cursor tracks one session's remaining entries.
 type cursor struct {
-	shard  *shard
-	name   string
-	next   point // the first to have arrived
-	lowest point // the first to be trimmed (SESSION-3)
-	last   stream.Sequence
-	told   stream.Pos // the entry whose hole was last reported
+	shard        *shard
+	name         string
+	next         point // the first to have arrived
+	lowest       point // the first to be trimmed (SESSION-3)
+	last         stream.Sequence
+	holeReported stream.Pos // the entry whose hole was last reported
 
 	narrowed bool
 	wanted   []span // what is left to read, if narrowed
@@ -185,7 +185,7 @@ func (m *Merge) open(b *Buffers, c cursor) Step {
 	if next != nil {
 		c.shard = sh
 		c.next, c.lowest = pointOf(next), pointOf(lowest)
-		c.last = s.order.lastOwed(m.before).Sequence
+		c.last = s.order.lastBefore(m.before).Sequence
 		heap.Push(&m.cursors, &c)
 	}
 	return step
@@ -202,14 +202,14 @@ func (m *Merge) advance() (step Step) {
 		heap.Pop(&m.cursors)
 		return Step{Gap: true, Session: c.name, Earliest: c.last.Next()}
 	}
-	if s.holeBefore(c.next) && c.told != c.next.pos {
-		c.told = c.next.pos
+	if s.holeBefore(c.next) && c.holeReported != c.next.pos {
+		c.holeReported = c.next.pos
 		return Step{Gap: true, Session: c.name, Earliest: c.next.Sequence}
 	}
 	var next, lowest *stream.Entry
 	if _, held := s.order.find(c.lowest); held {
 		at, _ := s.order.find(c.next)
-		_, step.Entry = s.order.owed(at, m.before)
+		_, step.Entry = s.order.firstBefore(at, m.before)
 		step.Session = c.name
 		next, lowest, step.Scanned = c.seek(s, c.next.pos+1, m.before)
 	} else {

@@ -28,7 +28,7 @@ func TestSessionsMergeInArrivalOrder(t *testing.T) {
 			put()
 		}
 		from := rnd.IntN(600)
-		owed := all[from:]
+		undelivered := all[from:]
 		m := b.Merge(stream.Pos(from+1), log.Next(), nil)
 		missed, marked := map[string]bool{}, map[string]bool{}
 		for step, ok := m.Next(); ok; step, ok = m.Next() {
@@ -38,21 +38,21 @@ func TestSessionsMergeInArrivalOrder(t *testing.T) {
 			if step.Entry == nil {
 				continue
 			}
-			i := slices.Index(owed, step.Entry)
+			i := slices.Index(undelivered, step.Entry)
 			if i < 0 {
 				t.Fatalf("seed %d: entry %d is not owed", seed, step.Entry.Pos())
 			}
-			for _, e := range owed[:i] {
+			for _, e := range undelivered[:i] {
 				if missed[e.Session] = true; !marked[e.Session] {
 					t.Fatalf("seed %d: entry %d is skipped before any marker", seed, e.Pos())
 				}
 			}
-			owed = owed[i+1:]
+			undelivered = undelivered[i+1:]
 			for range seed % 4 {
 				put()
 			}
 		}
-		for _, e := range owed {
+		for _, e := range undelivered {
 			missed[e.Session] = true
 		}
 		if fmt.Sprint(missed) != fmt.Sprint(marked) || seed%4 == 0 && len(missed) > 0 {

@@ -136,7 +136,7 @@ func (m *model) kept(entries []*stream.Entry) (kept []*stream.Entry) {
 
 // start returns what a replay owes and announces: R165 to R170 word by word.
 func (m *model) start(session string, after stream.Sequence, before stream.Pos) (
-	owed []*stream.Entry, exhausted bool, earliest stream.Sequence,
+	undelivered []*stream.Entry, exhausted bool, earliest stream.Sequence,
 ) {
 	s := m.sessions[session]
 	highest, gone := m.lookup(session)
@@ -162,16 +162,16 @@ func (m *model) start(session string, after stream.Sequence, before stream.Pos) 
 			exhausted = exhausted && earliest.Compare(stream.Sequence{Epoch: after.Epoch, Seq: after.Seq + 1}) > 0
 		}
 		if sl.entry.Compare(after) > 0 {
-			owed = append(owed, sl.entry)
+			undelivered = append(undelivered, sl.entry)
 		}
 	}
-	return owed, exhausted, earliest
+	return undelivered, exhausted, earliest
 }
 
 // modelReplay is what a replay still owes.
 type modelReplay struct {
-	owed []*stream.Entry
-	last stream.Sequence
+	undelivered []*stream.Entry
+	last        stream.Sequence
 }
 
 // next returns the next entries, any loss since the last call, and where the
@@ -179,8 +179,8 @@ type modelReplay struct {
 func (r *modelReplay) next(m *model, maxEntries, maxBytes int) (
 	entries []*stream.Entry, gap bool, resumeAt stream.Sequence,
 ) {
-	kept := m.kept(r.owed)
-	if gap = len(kept) < len(r.owed); gap {
+	kept := m.kept(r.undelivered)
+	if gap = len(kept) < len(r.undelivered); gap {
 		resumeAt = stream.Sequence{Epoch: r.last.Epoch, Seq: r.last.Seq + 1}
 		if len(kept) > 0 {
 			resumeAt = kept[0].Sequence
@@ -194,6 +194,6 @@ func (r *modelReplay) next(m *model, maxEntries, maxBytes int) (
 		}
 		entries, kept = append(entries, kept[0]), kept[1:]
 	}
-	r.owed = kept
+	r.undelivered = kept
 	return entries, gap, resumeAt
 }

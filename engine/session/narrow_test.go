@@ -82,7 +82,7 @@ func (r *userReader) finish() *userReader {
 
 // R3130: with ten times the readers and the events, each reader costs the same. Events
 // keep arriving meanwhile.
-func TestACrowdCostsWhatItsAnswersCost(t *testing.T) {
+func TestManyReadersCostWhatTheirAnswersCost(t *testing.T) {
 	for name, c := range map[string]struct {
 		usersPerSession, keptEvents int
 		permit, anyGap              bool

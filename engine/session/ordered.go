@@ -191,7 +191,7 @@ func (o *ordered) removeFirst() slot {
 
 // owed returns the first entry from at on whose position is below before, and
 // its place; nil if there is none. Whole chunks of later entries are skipped.
-func (o *ordered) owed(at place, before stream.Pos) (place, *stream.Entry) {
+func (o *ordered) firstBefore(at place, before stream.Pos) (place, *stream.Entry) {
 	for ; at.chunk < len(o.chunks); at = (place{at.chunk + 1, 0}) {
 		c := o.chunks[at.chunk]
 		if c.low >= before {
@@ -206,9 +206,9 @@ func (o *ordered) owed(at place, before stream.Pos) (place, *stream.Entry) {
 	return at, nil
 }
 
-// lastOwed returns the highest entry whose position is below before, nil if
+// lastBefore returns the highest entry whose position is below before, nil if
 // there is none.
-func (o *ordered) lastOwed(before stream.Pos) *stream.Entry {
+func (o *ordered) lastBefore(before stream.Pos) *stream.Entry {
 	for _, c := range slices.Backward(o.chunks) {
 		if c.low >= before {
 			continue

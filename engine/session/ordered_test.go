@@ -99,7 +99,7 @@ func TestOrdered(t *testing.T) {
 	}
 }
 
-// checkSearch compares find, owed and lastOwed with linear searches.
+// checkSearch compares find, firstBefore and lastBefore with linear searches.
 func checkSearch(t *testing.T, rnd *rand.Rand, o *ordered, want []slot) {
 	t.Helper()
 	for range 20 {
@@ -113,23 +113,23 @@ func checkSearch(t *testing.T, rnd *rand.Rand, o *ordered, want []slot) {
 		if wantFound := i >= 0 && pointOf(want[i].entry) == p; found != wantFound {
 			t.Fatalf("find %v: %v, want %v", p, found, wantFound)
 		}
-		isOwed := func(s slot) bool { return s.entry.Pos() < before }
+		isBefore := func(s slot) bool { return s.entry.Pos() < before }
 		var first, last *stream.Entry
 		if i >= 0 {
-			if j := slices.IndexFunc(want[i:], isOwed); j >= 0 {
+			if j := slices.IndexFunc(want[i:], isBefore); j >= 0 {
 				first = want[i+j].entry
 			}
 		}
 		for _, s := range want {
-			if isOwed(s) {
+			if isBefore(s) {
 				last = s.entry
 			}
 		}
-		if _, got := o.owed(place, before); got != first {
-			t.Fatalf("owed from %v before %d: %v, want %v", p, before, got, first)
+		if _, got := o.firstBefore(place, before); got != first {
+			t.Fatalf("firstBefore from %v before %d: %v, want %v", p, before, got, first)
 		}
-		if got := o.lastOwed(before); got != last {
-			t.Fatalf("lastOwed before %d: %v, want %v", before, got, last)
+		if got := o.lastBefore(before); got != last {
+			t.Fatalf("lastBefore before %d: %v, want %v", before, got, last)
 		}
 	}
 }

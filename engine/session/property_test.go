@@ -101,7 +101,7 @@ func (tr *trial) start() {
 		before -= min(before-1, stream.Pos(tr.pick(50)))
 	}
 	real, exhausted, earliest := tr.b.Start(name, after, before)
-	owed, wantExhausted, wantEarliest := tr.m.start(name, after, before)
+	undelivered, wantExhausted, wantEarliest := tr.m.start(name, after, before)
 	if exhausted != wantExhausted || exhausted && earliest != wantEarliest {
 		tr.t.Fatalf("Start %s after %s before %d: exhausted %v at %s, want %v at %s", name, text(after), before,
 			exhausted, text(earliest), wantExhausted, text(wantEarliest))
@@ -109,9 +109,9 @@ func (tr *trial) start() {
 	if exhausted {
 		tr.exhausted++
 	}
-	r := &trialReplay{real: real, model: modelReplay{owed: owed}}
-	if len(owed) > 0 {
-		r.model.last = owed[len(owed)-1].Sequence
+	r := &trialReplay{real: real, model: modelReplay{undelivered: undelivered}}
+	if len(undelivered) > 0 {
+		r.model.last = undelivered[len(undelivered)-1].Sequence
 	}
 	tr.replays = append(tr.replays, r)
 	if len(tr.replays) > 8 {
@@ -130,9 +130,9 @@ func (tr *trial) next(i int) {
 	if !slices.Equal(entries, wantEntries) {
 		tr.t.Fatalf("Next(%d, %d) gave %s\nwant %s", maxEntries, maxBytes, texts(entries), texts(wantEntries))
 	}
-	if gap != wantGap || resumeAt != wantGoesOn || done != (len(r.model.owed) == 0) {
+	if gap != wantGap || resumeAt != wantGoesOn || done != (len(r.model.undelivered) == 0) {
 		tr.t.Fatalf("Next: gap %v at %s, done %v; want %v at %s, %d owed", gap, text(resumeAt), done,
-			wantGap, text(wantGoesOn), len(r.model.owed))
+			wantGap, text(wantGoesOn), len(r.model.undelivered))
 	}
 	tr.delivered += len(entries)
 	if gap {

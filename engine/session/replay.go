@@ -56,8 +56,8 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 	r.session, r.before = session, before
 	exhausted, earliest = s.exhausted(after, before)
 	at, _ := s.order.find(point{after, math.MaxUint64})
-	if _, e := s.order.owed(at, before); e != nil {
-		r.next, r.last = pointOf(e), pointOf(s.order.lastOwed(before))
+	if _, e := s.order.firstBefore(at, before); e != nil {
+		r.next, r.last = pointOf(e), pointOf(s.order.lastBefore(before))
 		if e.Sequence == after.Next() {
 			r.follows = e.Pos()
 		} else if !exhausted && b.rewinds.Load() && s.skipsAfterUnknown(after, e.Sequence) {
@@ -106,7 +106,7 @@ func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int)
 		s = new(buffer)
 	}
 	at, held := s.order.find(r.next)
-	at, e := s.order.owed(at, r.before)
+	at, e := s.order.firstBefore(at, r.before)
 	if !held || (s.holeBefore(r.next) && r.next.pos != r.follows) {
 		gap, resumeAt = true, r.last.Next()
 		if e != nil {
@@ -133,7 +133,7 @@ func (r *Replay) take(s *buffer, at place, e *stream.Entry,
 			break
 		}
 		at.slot++
-		at, e = s.order.owed(at, r.before)
+		at, e = s.order.firstBefore(at, r.before)
 	}
 	r.next = point{}
 	return dst

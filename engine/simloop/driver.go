@@ -157,13 +157,13 @@ func (d *Driver) Check() error {
 		return err
 	}
 	for _, c := range e.Conns {
-		owed := c.Member.QueuedBytes()
+		unsent := c.Member.QueuedBytes()
 		_, partial, err := c.Frames()
 		switch {
 		case err != nil:
 			return fmt.Errorf("%s: %w", c.Name, err)
-		case owed != 0:
-			return fmt.Errorf("%w: %s still owes %d bytes", ErrExpect, c.Name, owed)
+		case unsent != 0:
+			return fmt.Errorf("%w: %s still owes %d bytes", ErrExpect, c.Name, unsent)
 		case partial != 0 && !c.Closed:
 			return fmt.Errorf("%w: %s has part of a frame", ErrExpect, c.Name)
 		case c.Socket.Misuse != 0:

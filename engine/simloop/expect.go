@@ -16,7 +16,7 @@ var checks = map[string]func(*Driver, *args) error{
 	}),
 	"expect-cut": eachCheck(func(c *Conn, a *args) (got, want any) {
 		reason, delivered := a.word(), a.text("delivered", "")
-		got, want = c.Reason.String(), cutNames[reason]
+		got, want = c.Reason.String(), reasonNames[reason]
 		if delivered != "" {
 			got = fmt.Sprintf("%v %s", got, positionsText(c.Delivered))
 			want = fmt.Sprintf("%v %s", want, delivered)
@@ -43,7 +43,7 @@ var checks = map[string]func(*Driver, *args) error{
 	},
 }
 
-var cutNames = map[string]string{
+var reasonNames = map[string]string{
 	"no": fanout.Cut(0).String(), "hard": fanout.CutHard.String(),
 	"overrun": fanout.CutOverrun.String(), "panic": fanout.CutPanic.String(),
 }

@@ -51,15 +51,15 @@ func (l *Loop) execute() error {
 	return nil
 }
 
-// Rung reports whether a turn or a function from Later is pending.
-func (l *Loop) Rung() bool {
+// Woken reports whether a turn or a function from Later is pending.
+func (l *Loop) Woken() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.queued > 0 || len(l.hops) > 0
 }
 
 // Busy reports whether the loop has anything to do.
-func (l *Loop) Busy() bool { return l.Rung() || len(l.pending) > 0 }
+func (l *Loop) Busy() bool { return l.Woken() || len(l.pending) > 0 }
 
 // Turn runs a pending turn and reports whether there was one. The turn's time
 // runs out after budget clock readings, not counting the initial one. Zero or

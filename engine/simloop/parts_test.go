@@ -162,8 +162,8 @@ func TestTurnGoesOn(t *testing.T) {
 	l := NewLoop(0, NewClock())
 	left := 3
 	l.AddDrainer(counter{&left})
-	l.Ring()
-	if !l.Turn(0) || l.Executes != 2 || !l.Rung() {
+	l.Wake()
+	if !l.Turn(0) || l.Executes != 2 || !l.Woken() {
 		t.Fatalf("turns were asked for %d times", l.Executes)
 	}
 	if !l.Run(2) || left != 0 {
@@ -178,7 +178,7 @@ func TestRunRestsWhileOthersRing(t *testing.T) {
 	go func() {
 		defer done.Store(true)
 		for range 200_000 {
-			l.Ring()
+			l.Wake()
 			runtime.Gosched()
 		}
 	}()

@@ -135,7 +135,7 @@ func TestConnectionCap(t *testing.T) {
 }
 
 // ADMIN-2: who sends nothing, half a head, or nothing more, is cut.
-func TestSlowClientsAreCut(t *testing.T) {
+func TestSlowClientsAreDisconnected(t *testing.T) {
 	const short = 50 * time.Millisecond
 	f := serveSource(t, &fakeSource{}, timing{header: short, read: short, write: short, idle: short, snapshot: short})
 	check := func(name, sent string) {
@@ -250,7 +250,7 @@ func TestCloseEndsSnapshot(t *testing.T) {
 }
 
 // Close waits for a source that does not listen no longer than its context.
-func TestCloseCutsRequests(t *testing.T) {
+func TestCloseEndsRequests(t *testing.T) {
 	asked := make(chan struct{})
 	release := make(chan struct{})
 	f := serveSource(t, &fakeSource{take: func(context.Context) (*Snapshot, error) {

@@ -20,8 +20,8 @@ const (
 	maxWaiting = 1 << 15
 	// Above these numbers, in total and for its address, no check waits for an
 	// issuer's keys, so that a slow issuer leaves room for the others.
-	maxAwaitingKeys     = maxWaiting * 3 / 4
-	maxLaneAwaitingKeys = maxWaiting / 8
+	maxAwaitingKeys        = maxWaiting * 3 / 4
+	maxAddressAwaitingKeys = maxWaiting / 8
 	// longQueue is about 10 ms of checks. A shorter one is not worth a thread for a
 	// background worker.
 	longQueue = 64
@@ -41,24 +41,24 @@ type pool struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	accepted verdictCache
-	refused  verdictCache           // separate, so that invalid tokens evict no valid ones
-	pending  map[digest]*tokenCheck // queued, running or waiting for keys
-	lanes    map[netip.Prefix]*lane // those with a callback in pending
-	turns    []*lane                // those with a queued check, served round-robin
-	waiting  int                    // callbacks in pending
-	queued   int                    // checks in the lanes' queues
+	refused  verdictCache                   // separate, so that invalid tokens evict no valid ones
+	pending  map[digest]*tokenCheck         // queued, running or waiting for keys
+	queues   map[netip.Prefix]*addressQueue // those with a callback in pending
+	turns    []*addressQueue                // those with a queued check, served round-robin
+	waiting  int                            // callbacks in pending
+	queued   int                            // checks in the lanes' queues
 	workers  [priorities]int
 }
 
 // lane is one address's share of the pool. Guarded by pool.mu.
-type lane struct {
+type addressQueue struct {
 	key     netip.Prefix
 	queue   []*tokenCheck
 	waiting int
 }
 
-// laneKey treats an IPv6 /64 as one address, as the per-address limits do.
-func laneKey(client netip.Addr) netip.Prefix {
+// queueKey treats an IPv6 /64 as one address, as the per-address limits do.
+func queueKey(client netip.Addr) netip.Prefix {
 	client = client.Unmap()
 	key, _ := client.Prefix(min(client.BitLen(), 64)) // the length is in range
 	return key
@@ -66,8 +66,8 @@ func laneKey(client netip.Addr) netip.Prefix {
 
 // waiter is a request or frame that waits for a check.
 type waiter struct {
-	lane *lane
-	done func(*Grant, error)
+	queue *addressQueue
+	done  func(*Grant, error)
 }
 
 // tokenCheck is the verification of one token, for everybody who presented it.
@@ -112,19 +112,19 @@ func (p *pool) verdict(d digest) *verdict {
 func (p *pool) submit(c *tokenCheck, done func(*Grant, error)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	key := laneKey(c.client)
-	l := p.lanes[key]
+	key := queueKey(c.client)
+	l := p.queues[key]
 	if l == nil {
-		l = &lane{key: key}
+		l = &addressQueue{key: key}
 	}
 	if l.waiting >= maxWaiting-p.waiting {
 		p.refused.put(c.digest, &verdict{err: errPoolFull, until: time.Now(), bytes: verdictBytes})
 		return errPoolFull
 	}
 	if p.pending == nil {
-		p.pending, p.lanes = map[digest]*tokenCheck{}, map[netip.Prefix]*lane{}
+		p.pending, p.queues = map[digest]*tokenCheck{}, map[netip.Prefix]*addressQueue{}
 	}
-	p.lanes[key] = l
+	p.queues[key] = l
 	l.waiting++
 	p.waiting++
 	running := cmp.Or(p.pending[c.digest], c)
@@ -140,11 +140,11 @@ func (p *pool) submit(c *tokenCheck, done func(*Grant, error)) error {
 func (a *Auth) Checking(client netip.Addr) bool {
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
-	return a.pool.lanes[laneKey(client)] != nil
+	return a.pool.queues[queueKey(client)] != nil
 }
 
 func (p *pool) queueLocked(c *tokenCheck) {
-	l := c.waiters[0].lane
+	l := c.waiters[0].queue
 	if l.queue = append(l.queue, c); len(l.queue) == 1 {
 		p.turns = append(p.turns, l)
 	}
@@ -212,7 +212,7 @@ func (p *pool) awaitKeys(c *tokenCheck, err error) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c.awaitedKeys || p.waiting > maxAwaitingKeys || c.waiters[0].lane.waiting > maxLaneAwaitingKeys {
+	if c.awaitedKeys || p.waiting > maxAwaitingKeys || c.waiters[0].queue.waiting > maxAddressAwaitingKeys {
 		return false
 	}
 	c.awaitedKeys = true
@@ -232,9 +232,9 @@ func (p *pool) finish(c *tokenCheck, g *Grant, err error) []waiter {
 	delete(p.pending, c.digest)
 	p.waiting -= len(c.waiters)
 	for _, w := range c.waiters {
-		w.lane.waiting--
-		if w.lane.waiting == 0 {
-			delete(p.lanes, w.lane.key)
+		w.queue.waiting--
+		if w.queue.waiting == 0 {
+			delete(p.queues, w.queue.key)
 		}
 	}
 	if err != nil {

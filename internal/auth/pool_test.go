@@ -66,8 +66,8 @@ func TestOneAddressCannotKeepOthersFromThePool(t *testing.T) {
 		}
 		p.finish(c, nil, ErrInvalid)
 	}
-	if len(p.lanes)+len(p.turns)+p.waiting+p.queued != 0 {
-		t.Errorf("%d lanes, %d turns and %d waiters remain", len(p.lanes), len(p.turns), p.waiting)
+	if len(p.queues)+len(p.turns)+p.waiting+p.queued != 0 {
+		t.Errorf("%d lanes, %d turns and %d waiters remain", len(p.queues), len(p.turns), p.waiting)
 	}
 }
 

@@ -7,29 +7,29 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
-// gate implements serve.Gate: connections are counted for the client that a
+// gate implements serve.AddressLimiter: connections are counted for the client that a
 // trusted proxy names, and for the peer otherwise. Any goroutine.
-type gate struct {
+type addressLimiter struct {
 	proxies   *limit.Proxies
 	addresses *limit.Addresses
 }
 
-// newGate returns nil if there are neither trusted proxies nor a cap.
-func newGate(p *limit.Proxies, a *limit.Addresses) serve.Gate {
+// newAddressLimiter returns nil if there are neither trusted proxies nor a cap.
+func newAddressLimiter(p *limit.Proxies, a *limit.Addresses) serve.AddressLimiter {
 	if p == nil && a == nil {
 		return nil
 	}
-	return gate{p, a}
+	return addressLimiter{p, a}
 }
 
-// Acquire implements serve.Gate.
-func (g gate) Acquire(addr netip.Addr) bool { return g.addresses.Acquire(addr) }
+// Acquire implements serve.AddressLimiter.
+func (g addressLimiter) Acquire(addr netip.Addr) bool { return g.addresses.Acquire(addr) }
 
-// Release implements serve.Gate.
-func (g gate) Release(addr netip.Addr) { g.addresses.Release(addr) }
+// Release implements serve.AddressLimiter.
+func (g addressLimiter) Release(addr netip.Addr) { g.addresses.Release(addr) }
 
-// Client implements serve.Gate.
-func (g gate) Client(peer netip.Addr, forwarded [][]byte) (addr netip.Addr, ok bool) {
+// Client implements serve.AddressLimiter.
+func (g addressLimiter) Client(peer netip.Addr, forwarded [][]byte) (addr netip.Addr, ok bool) {
 	if forwarded == nil && g.proxies.Trusts(peer) {
 		return netip.Addr{}, false
 	}

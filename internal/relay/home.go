@@ -46,8 +46,8 @@ func (r *Relay) serveAbout(x *serve.Exchange) {
 			about += "<br>" + html.EscapeString(s.About)
 		}
 	}
-	if r.doors.tls != nil {
-		if addr, ok := r.server.DoorAddrs(tlsDoor)[0].(*net.TCPAddr); ok {
+	if r.layers.tls != nil {
+		if addr, ok := r.server.GroupAddrs(tlsGroup)[0].(*net.TCPAddr); ok {
 			about += fmt.Sprintf("<br>HTTPS is served on port %d.", addr.Port)
 		}
 	}
@@ -88,16 +88,16 @@ func (r *Relay) BoardURL() string {
 	if !r.Listening() || r.routes.home == nil {
 		return ""
 	}
-	scheme, door := "http://", plainDoor
-	if _, tcp := r.server.DoorAddrs(plainDoor)[0].(*net.TCPAddr); r.doors.tls != nil && (!tcp || len(r.cfg.TLS.Domains) > 0) {
-		scheme, door = "https://", tlsDoor
+	scheme, group := "http://", plainGroup
+	if _, tcp := r.server.GroupAddrs(plainGroup)[0].(*net.TCPAddr); r.layers.tls != nil && (!tcp || len(r.cfg.TLS.Domains) > 0) {
+		scheme, group = "https://", tlsGroup
 	}
-	addr, ok := r.server.DoorAddrs(door)[0].(*net.TCPAddr)
+	addr, ok := r.server.GroupAddrs(group)[0].(*net.TCPAddr)
 	if !ok {
 		return ""
 	}
 	host := addr.IP.String()
-	if door == tlsDoor && len(r.cfg.TLS.Domains) > 0 {
+	if group == tlsGroup && len(r.cfg.TLS.Domains) > 0 {
 		host = r.cfg.TLS.Domains[0]
 	} else if addr.IP.IsUnspecified() {
 		host = "localhost"

@@ -22,8 +22,8 @@ import (
 
 // Indexes of netloop.Config.Doors.
 const (
-	plainDoor = iota
-	tlsDoor
+	plainGroup = iota
+	tlsGroup
 )
 
 // acmeDir is the part of the data directory that holds certificates and the account.
@@ -37,22 +37,22 @@ type certificates interface {
 
 // doors is what lies between the listeners and the workers. What is off is nil.
 // Immutable after construction.
-type doors struct {
+type listenerLayers struct {
 	proxy *loopproxy.Layer
 	tls   *looptls.Layer
 	certs certificates
 	acme  *certs.ACME
 }
 
-// makeDoors returns the plain door, and the TLS door if there is a certificate.
-func (r *Relay) makeDoors(loops int, proxies *limit.Proxies) ([]netloop.Door, error) {
-	c, d := &r.cfg, &r.doors
+// makeListenerGroups returns the plain door, and the TLS door if there is a certificate.
+func (r *Relay) makeListenerGroups(loops int, proxies *limit.Proxies) ([]netloop.ListenerGroup, error) {
+	c, d := &r.cfg, &r.layers
 	if len(c.ProxyProtocol) > 0 {
 		d.proxy = loopproxy.New(loopproxy.Config{Trusts: proxies.Trusts, Log: r.log})
 	}
-	plain := r.door(config.KindPlain, c.ListenAddrs(), c.Sockets, "AEP_HOST and AEP_PORT")
+	plain := r.listenerGroup(config.KindPlain, c.ListenAddrs(), c.Sockets, "AEP_HOST and AEP_PORT")
 	if !c.TLS.Enabled() {
-		return []netloop.Door{plain}, nil
+		return []netloop.ListenerGroup{plain}, nil
 	}
 	if err := r.openCertificates(); err != nil {
 		return nil, err
@@ -66,29 +66,29 @@ func (r *Relay) makeDoors(loops int, proxies *limit.Proxies) ([]netloop.Door, er
 	}
 	raiseMaxProcs()
 	d.tls = looptls.New(cfg)
-	secure := r.door(config.KindTLS, c.TLSAddrs(), c.TLS.Sockets, config.EnvTLSHost+" and "+config.EnvTLSPort)
+	secure := r.listenerGroup(config.KindTLS, c.TLSAddrs(), c.TLS.Sockets, config.EnvTLSHost+" and "+config.EnvTLSPort)
 	secure.Layers = append(secure.Layers, d.tls)
-	return []netloop.Door{plain, secure}, nil
+	return []netloop.ListenerGroup{plain, secure}, nil
 }
 
 // door describes one kind of listener. Its sockets replace addrs, which come from
 // the settings named in replaced.
-func (r *Relay) door(kind string, addrs []string, sockets []net.Listener, replaced string) netloop.Door {
-	door := netloop.Door{Addrs: addrs}
+func (r *Relay) listenerGroup(kind string, addrs []string, sockets []net.Listener, replaced string) netloop.ListenerGroup {
+	group := netloop.ListenerGroup{Addrs: addrs}
 	if len(sockets) > 0 {
 		r.log.Info("socket activation: " + replaced + " are not used")
-		door = netloop.Door{Listeners: sockets}
+		group = netloop.ListenerGroup{Listeners: sockets}
 	}
 	if r.cfg.Proxied(kind) {
 		r.log.Info("the PROXY protocol is required", "listener", kind)
-		door.Layers = []netloop.Layer{r.doors.proxy}
+		group.Layers = []netloop.Layer{r.layers.proxy}
 	}
-	return door
+	return group
 }
 
 // openCertificates loads the files, or what ACME has stored.
 func (r *Relay) openCertificates() (err error) {
-	t, d := &r.cfg.TLS, &r.doors
+	t, d := &r.cfg.TLS, &r.layers
 	if t.CertFile != "" {
 		if d.certs, err = certs.WatchFiles(r.files, t.CertFile, t.KeyFile); err != nil {
 			return &settings.VariableError{Env: config.EnvTLSCert, Err: err}
@@ -113,7 +113,7 @@ func (r *Relay) openCertificates() (err error) {
 // runACME obtains and renews certificates until the relay has stopped.
 func (r *Relay) runACME() {
 	ctx, cancel := context.WithCancel(context.Background())
-	go r.doors.acme.Run(ctx)
+	go r.layers.acme.Run(ctx)
 	<-r.served
 	cancel()
 }
@@ -135,7 +135,7 @@ func (r *Relay) explainListen(err error) error {
 }
 
 // stats implements monitor.Config.Listeners.
-func (d *doors) stats() (out admin.Listeners) {
+func (d *listenerLayers) stats() (out admin.Listeners) {
 	if d.proxy != nil {
 		s := d.proxy.Stats()
 		out.ProxyRefusals = map[string]int64{"untrusted": s.Untrusted, "invalid": s.Invalid, "timeout": s.TimedOut}
@@ -157,7 +157,7 @@ func (d *doors) stats() (out admin.Listeners) {
 }
 
 // close ends the handshakes' workers, after the loops have stopped.
-func (d *doors) close() {
+func (d *listenerLayers) close() {
 	if d.tls != nil {
 		d.tls.Close()
 	}

@@ -53,12 +53,12 @@ func (r *Relay) makeLoops() error {
 		return err
 	}
 	loops := cmp.Or(r.cfg.Loops, defaultLoops(r.cfg, cores))
-	doors, err := r.makeDoors(loops, proxies)
+	groups, err := r.makeListenerGroups(loops, proxies)
 	if err != nil {
 		return err
 	}
 	r.server, err = netloop.New(netloop.Config{
-		Doors:           doors,
+		Doors:           groups,
 		Loops:           loops,
 		MaxConns:        r.cfg.MaxConns,
 		SendBufferBytes: r.cfg.SendBufferBytes,
@@ -67,7 +67,7 @@ func (r *Relay) makeLoops() error {
 		Log:             r.log,
 	}, loop.SystemClock{}, r.accept)
 	if err != nil {
-		r.doors.close()
+		r.layers.close()
 	}
 	if errors.Is(err, netloop.ErrMaxConns) {
 		return fmt.Errorf("%w: lower %s or raise the limit (ulimit -n)", err, config.EnvMaxConns)
@@ -75,11 +75,11 @@ func (r *Relay) makeLoops() error {
 	if err != nil {
 		return err
 	}
-	r.makeWorkers(newGate(proxies, limit.NewAddresses(r.cfg.MaxConnsPerIP)))
+	r.makeWorkers(newAddressLimiter(proxies, limit.NewAddresses(r.cfg.MaxConnsPerIP)))
 	return nil
 }
 
-func (r *Relay) makeWorkers(gate serve.Gate) {
+func (r *Relay) makeWorkers(addressLimiter serve.AddressLimiter) {
 	h := &r.host
 	h.Jobs = loop.NewJobs(jobWorkers, jobWaiting)
 	shared := serve.Config{
@@ -90,7 +90,7 @@ func (r *Relay) makeWorkers(gate serve.Gate) {
 		Budget:       r.budget,
 		Jobs:         h.Jobs,
 		Log:          r.log,
-		Gate:         gate,
+		Gate:         addressLimiter,
 		IdleTimeout:  r.cfg.IdleTimeout,
 		AccessLog:    r.cfg.AccessLog,
 		LogPath:      r.logPath,

@@ -14,9 +14,9 @@ import (
 
 const (
 	// The relay is unready if a loop has not turned for readyTurn. Loops are woken
-	// every beatInterval to check that.
-	readyTurn    = time.Second
-	beatInterval = 200 * time.Millisecond
+	// every heartbeatInterval to check that.
+	readyTurn         = time.Second
+	heartbeatInterval = 200 * time.Millisecond
 )
 
 var (
@@ -47,7 +47,7 @@ func (r *Relay) Ready() error {
 	case r.budget.Exhausted():
 		return errBudget
 	}
-	watched := time.Since(r.beating()) > readyTurn // until then a loop may just be idle
+	watched := time.Since(r.heartbeatStart()) > readyTurn // until then a loop may just be idle
 	for _, w := range r.host.Workers {
 		if last := w.Loop().LastTurn(); watched && !last.IsZero() && time.Since(last) > readyTurn {
 			return errLoop
@@ -96,16 +96,16 @@ func (r *Relay) serveReady(x *serve.Exchange) {
 	x.Respond(&http1.Response{Status: status, Fields: readyFields, Body: []byte(text + "\n"), KeepAlive: true})
 }
 
-// startBeat starts the heartbeat. It runs only once somebody watches the relay,
+// startHeartbeat starts the heartbeat. It runs only once somebody watches the relay,
 // because extra turns hide a missed wake-up from tests.
-func (r *Relay) startBeat() time.Time {
-	go r.host.Every(beatInterval, r.beat)
+func (r *Relay) startHeartbeat() time.Time {
+	go r.host.Every(heartbeatInterval, r.heartbeat)
 	return time.Now()
 }
 
 // beat wakes the loops, so that a stuck one is noticed in time.
-func (r *Relay) beat() {
+func (r *Relay) heartbeat() {
 	for _, w := range r.host.Workers {
-		w.Loop().Ring()
+		w.Loop().Wake()
 	}
 }

@@ -44,14 +44,14 @@ type Relay struct {
 	host     surface.Host
 	server   *netloop.Server
 	files    *watch.Watcher // of secrets; add to it before Start
-	doors    doors
+	layers   listenerLayers
 	budget   *serve.Budget
 	surfaces []*opened // those that are served
 	routes   routeTable
 	monitor  *monitor.Monitor
 	memory   *memoryWatch
 	// beating starts the heartbeat on its first call, and returns when that was.
-	beating func() time.Time
+	heartbeatStart func() time.Time
 	// noData reports that the data directory was unusable at the start.
 	noData bool
 	// closeRate is the constant, unless a test lowers it before Start.
@@ -103,7 +103,7 @@ func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err e
 		served: make(chan struct{}), hurry: make(chan struct{}), failure: make(chan error, 1),
 	}
 	r.files = &watch.Watcher{Log: log, Reloaded: r.afterReload}
-	r.beating = sync.OnceValue(r.startBeat)
+	r.heartbeatStart = sync.OnceValue(r.startHeartbeat)
 	for _, warning := range cfg.Warnings {
 		log.Warn(warning)
 	}
@@ -122,7 +122,7 @@ func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err e
 	r.memory = newMemoryWatch(r)
 	r.monitor = monitor.New(monitor.Config{
 		Host: &r.host, Relay: r, Server: r.server, Input: r.budget, InputLimit: r.budget.LimitBytes(), MemoryUse: r.memory.status,
-		Responses: r.routes.responses, Sources: sources, Files: r.files, Listeners: r.doors.stats, Drain: r.drainStatus,
+		Responses: r.routes.responses, Sources: sources, Files: r.files, Listeners: r.layers.stats, Drain: r.drainStatus,
 		Storage: r.storage,
 	})
 	r.memory.start()
@@ -212,7 +212,7 @@ func (r *Relay) Start() (err error) {
 	go r.watchCapacity()
 	go r.watchErasures()
 	go r.watchUnusedFiles()
-	if r.doors.acme != nil {
+	if r.layers.acme != nil {
 		go r.runACME()
 	}
 	if r.files.Watching() {
@@ -235,14 +235,14 @@ func (r *Relay) Draining() bool { return r.draining.Load() }
 
 // Addr returns the plain listener's first address as host:port, :port when every
 // interface is bound, or unix:path.
-func (r *Relay) Addr() string { return addrText(r.server.DoorAddrs(plainDoor)[0]) }
+func (r *Relay) Addr() string { return addrText(r.server.GroupAddrs(plainGroup)[0]) }
 
 // TLSAddr is like Addr for the TLS listener, or "" if there is none.
 func (r *Relay) TLSAddr() string {
-	if r.doors.tls == nil {
+	if r.layers.tls == nil {
 		return ""
 	}
-	return addrText(r.server.DoorAddrs(tlsDoor)[0])
+	return addrText(r.server.GroupAddrs(tlsGroup)[0])
 }
 
 func addrText(bound net.Addr) string {

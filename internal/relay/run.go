@@ -71,7 +71,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 		log.Warn("cannot write to standard output", "error", err)
 	}
 	if ctl.Started != nil {
-		ctl.Started(r.server.DoorAddrs(plainDoor)[0])
+		ctl.Started(r.server.GroupAddrs(plainGroup)[0])
 	}
 	for {
 		select {
@@ -110,20 +110,20 @@ func (r *Relay) open(ctx context.Context) (retryAdmin <-chan time.Time, err erro
 // token also changes the default from loopback to all interfaces (R13).
 func (r *Relay) logReachable() {
 	advice := "; behind a proxy on the same host, "
-	if r.doors.tls != nil {
+	if r.layers.tls != nil {
 		advice = "; to allow only TLS, "
-		if public := publicAddrs(r.server.DoorAddrs(tlsDoor)); public != "" {
+		if public := publicAddrs(r.server.GroupAddrs(tlsGroup)); public != "" {
 			r.log.Info("reachable from other hosts on " + public + " with TLS")
 		}
 	}
 	if len(r.cfg.Sockets) > 0 {
 		advice += "bind 127.0.0.1 in the socket unit"
-	} else if r.doors.tls != nil {
+	} else if r.layers.tls != nil {
 		advice += "unset AEP_HOST"
 	} else {
 		advice += "set AEP_HOST=127.0.0.1"
 	}
-	if public := publicAddrs(r.server.DoorAddrs(plainDoor)); public != "" {
+	if public := publicAddrs(r.server.GroupAddrs(plainGroup)); public != "" {
 		r.log.Info("reachable from other hosts on " + public + " without TLS" + advice)
 	}
 }
@@ -193,7 +193,7 @@ func (r *Relay) startAdmin(first bool) (retry <-chan time.Time) {
 	})
 	if err == nil {
 		r.admin = srv
-		r.beating()
+		r.heartbeatStart()
 		r.log.Info("admin listener", "addr", srv.Addr())
 		return nil
 	}

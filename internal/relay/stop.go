@@ -92,7 +92,7 @@ func (r *Relay) release() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
 	err = errors.Join(err, r.server.Stop(ctx))
-	r.doors.close()
+	r.layers.close()
 	r.host.Jobs.Close()
 	err = errors.Join(err, r.stopSurfaces(surface.Close))
 	if r.admin != nil {

@@ -168,11 +168,11 @@ func TestOperatorSeesWhichFleetIsHeld(t *testing.T) {
 	}
 	f := fixture.StartWithToken(t, map[string]string{"SLUICE_ACCESS": access, "SLUICE_HISTORY": "16MiB", "SLUICE_DATA": t.TempDir()})
 	f.Post(t, relaytest.Event{Session: "calm"}.JSON())
-	flood := f.Dial(t, relaytest.WSOptions{Token: "blue-token"})
-	flood.Say(fixture.HelloBoth)
+	noisy := f.Dial(t, relaytest.WSOptions{Token: "blue-token"})
+	noisy.Say(fixture.HelloBoth)
 	burst := slices.Repeat([]string{relaytest.Event{Session: "flood"}.JSON()}, 500)
 	poll.Until(t, "the flood is held", func() bool {
-		flood.Say(burst...)
+		noisy.Say(burst...)
 		return strings.Contains(tableLines(t, f, "blue"), "fleet=blue for=events")
 	})
 	if lines := tableLines(t, f, "default"); strings.Contains(lines, "holds") {

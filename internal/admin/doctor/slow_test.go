@@ -63,7 +63,7 @@ func (p *patient) publish(count, size int) {
 }
 
 // flood publishes from several connections until the test ends.
-func (p *patient) flood(token string, count, size int) {
+func (p *patient) publishNonstop(token string, count, size int) {
 	var senders sync.WaitGroup
 	for range 8 {
 		senders.Go(func() {
@@ -167,18 +167,18 @@ func TestCatchUpWarnsUnlessMostReadersGain(t *testing.T) {
 			t.Errorf("%q: %+v", metrics, got)
 		}
 	}
-	const crowd = "sluice_cursor_readers_behind 100\nsluice_cursor_lag_seconds 12.3\nsluice_cursor_readers_not_gaining "
+	const behind = "sluice_cursor_readers_behind 100\nsluice_cursor_lag_seconds 12.3\nsluice_cursor_readers_not_gaining "
 	f("sluice_ready 1", Skip, "too old")
-	f(crowd+"0", OK, "100 readers are up to 12s behind, and gaining")
-	f(crowd+"49", OK, "49 did not gain")
-	f(crowd+"50", Warn, "50 did not gain")
+	f(behind+"0", OK, "100 readers are up to 12s behind, and gaining")
+	f(behind+"49", OK, "49 did not gain")
+	f(behind+"50", Warn, "50 did not gain")
 }
 
 // Covers R2822.
 func TestAHeldFleetIsNamed(t *testing.T) {
 	p := startPatient(t, "SLUICE_HISTORY=64MiB", testrelay.Access(t, `grant = [{name = "a", fleet = "red", token = "red", may = ["publish"]}]`))
 	p.publish(1, 1) // another fleet publishes too
-	p.flood("red", 200, 1)
+	p.publishNonstop("red", 200, 1)
 	p.await("fleets", Warn, "fleet red has been held for events", "events_per_second")
 }
 
@@ -189,7 +189,7 @@ func TestABusyLoopIsNamed(t *testing.T) {
 	for i := range 1000 { // each filter is matched by itself, and selects nothing
 		p.stream(fmt.Sprintf("agent=probe&type=progress.*&severity=error&session=s%d&session=t", i), 0)
 	}
-	p.flood(testToken, 2000, 1)
+	p.publishNonstop(testToken, 2000, 1)
 	p.await("loops", Warn, "loop 0", "more cores")
 }
 
@@ -270,7 +270,7 @@ func TestMemoryVerdicts(t *testing.T) {
 // shortage closes its own port to doctor.
 func TestAShortageOfMemoryIsNamed(t *testing.T) {
 	p := startPatient(t, "SLUICE_MEMORY_LIMIT=16MiB")
-	p.flood(testToken, 100, 20_000)
+	p.publishNonstop(testToken, 100, 20_000)
 	p.await("memory", Warn, "of its limit of 16MiB, and refuses new connections", "raise the memory limit")
 	p.await("health", Fail, "memory is short", "raise the memory limit") // R3042
 }

@@ -29,7 +29,7 @@ func TestAnErasedFleetLeavesExamplesAndMoments(t *testing.T) {
 			s := report.NewSampler(m.noteFleet)
 			s.Begin(time.Now())
 			s.NoteLag("aep", &report.Load{})
-			s.NoteLag("aep", &report.Load{LagEvents: 1 << 20, Worst: report.Laggard{Identity: who}})
+			s.NoteLag("aep", &report.Load{LagEvents: 1 << 20, Worst: report.SlowConsumer{Identity: who}})
 		}
 		want := func(count int64, marks ...string) {
 			t.Helper()

@@ -53,8 +53,8 @@ type bucket[K comparable] struct {
 // wait returns how long until the bucket holds cost. A cost above the capacity needs a
 // full bucket.
 func (b *bucket[K]) wait(cost, capacity, at time.Duration) time.Duration {
-	owed := max(b.full-at, 0)
-	return max(owed+min(cost, capacity)-capacity, 0)
+	debt := max(b.full-at, 0)
+	return max(debt+min(cost, capacity)-capacity, 0)
 }
 
 // isIdle reports whether forgetting the bucket would change nothing.

@@ -145,12 +145,12 @@ func (c *Charge) take(urgent bool) {
 	if urgent && c.wait(b) > 0 {
 		b.urgentUsed += c.units
 	}
-	owed := max(b.full-c.at, 0)
-	total := min(owed+c.cost, spanBound)
+	debt := max(b.full-c.at, 0)
+	total := min(debt+c.cost, spanBound)
 	if c.rate < b.rate && total > 0 {
 		// Keep rate * debt equal to the units owed. Otherwise two tokens with one name and
 		// different rates could shrink their debt again and again by taking turns.
-		b.rate = max((owed.Seconds()*b.rate+c.units)/total.Seconds(), c.rate)
+		b.rate = max((debt.Seconds()*b.rate+c.units)/total.Seconds(), c.rate)
 	}
 	b.full = c.at + total
 }
@@ -177,7 +177,7 @@ func (c *Charge) queue(k kind) time.Duration {
 }
 
 // book reserves the next turn, for so many times the charge, and returns how long until then.
-func (c *Charge) book(k kind, times float64) time.Duration {
+func (c *Charge) reserve(k kind, times float64) time.Duration {
 	b := c.lock()
 	defer c.unlock()
 	debt, queue := c.earliestTurn(b, k)

@@ -6,7 +6,7 @@ import "time"
 type ticket struct {
 	group, source uint32        // hashes, for eviction
 	waiting       bool          // its latest message was refused
-	booked        bool          // due is a turn
+	reserved      bool          // due is a turn
 	rates         float64       // see attempt
 	since         time.Duration // when it began to wait
 	due           time.Duration // when it has waited as it was told
@@ -23,7 +23,7 @@ func (t *ticket) evictionRank(newcomer *ticket, at time.Duration) int {
 		return 5
 	case t.group != newcomer.group:
 		return 1
-	case t.booked:
+	case t.reserved:
 		return 0
 	case t.source == newcomer.source:
 		return 4
@@ -38,7 +38,7 @@ func (t *ticket) advance(a *attempt, wait time.Duration) time.Duration {
 	if !t.waiting {
 		t.waiting = true
 		t.since = a.at
-		if !t.booked {
+		if !t.reserved {
 			t.due = a.at + wait
 			if a.kind == request {
 				t.due = max(t.due, a.at+minRetry)
@@ -47,14 +47,14 @@ func (t *ticket) advance(a *attempt, wait time.Duration) time.Duration {
 		}
 	}
 	if a.at < t.due {
-		if t.booked {
+		if t.reserved {
 			return t.due - a.at
 		}
 		return max(wait, t.due-a.at)
 	}
 	// A request that has grown needs a new turn, or small bookings would admit large batches.
-	if !t.booked || t.credit < a.cost {
-		if early := t.book(a); early > 0 {
+	if !t.reserved || t.credit < a.cost {
+		if early := t.reserve(a); early > 0 {
 			return max(wait, early)
 		}
 		if a.at < t.due {
@@ -71,9 +71,9 @@ func (t *ticket) advance(a *attempt, wait time.Duration) time.Duration {
 // The longer a sender has waited, the longer a queue it may join. Senders that book turns
 // and then give up can therefore fill the queue only as far as their patience goes, and one
 // that keeps waiting gets past them.
-func (t *ticket) book(a *attempt) (early time.Duration) {
+func (t *ticket) reserve(a *attempt) (early time.Duration) {
 	k := a.kind
-	t.booked = false
+	t.reserved = false
 	for i := range a.limits {
 		early = max(early, a.charges[i].queue(k)-maxQueue-(a.at-t.since))
 	}
@@ -91,9 +91,9 @@ func (t *ticket) book(a *attempt) (early time.Duration) {
 	times := float64(t.turn) / float64(max(a.cost, 1))
 	t.due = a.at
 	for i := range a.limits {
-		t.due = max(t.due, a.at+a.charges[i].book(k, times))
+		t.due = max(t.due, a.at+a.charges[i].reserve(k, times))
 	}
-	t.booked = true
+	t.reserved = true
 	t.credit = t.turn
 	return 0
 }

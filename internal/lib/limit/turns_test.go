@@ -24,7 +24,7 @@ type sim struct {
 type sender struct {
 	size     int
 	isSocket bool
-	flood    int // if above 0, it sends so many new requests in each step, and repeats none
+	noise    int // if above 0, it sends so many new requests in each step, and repeats none
 	patience int // if above 0, it drops a request after so many refusals
 
 	id, refusals      int
@@ -48,12 +48,12 @@ func (s *sim) newID() int {
 func (s *sim) run(d time.Duration) {
 	for end := s.now + d; s.now < end; s.now += simStep {
 		for _, c := range s.senders {
-			for range c.flood {
+			for range c.noise {
 				if s.admit(Message{Source: "flood", ID: strconv.Itoa(s.newID())}, c.size) == 0 {
 					c.passed += c.size
 				}
 			}
-			for c.flood == 0 && c.next <= s.now {
+			for c.noise == 0 && c.next <= s.now {
 				s.try(c)
 			}
 		}
@@ -114,8 +114,8 @@ func TestARequestPassesWhateverTheOthersSend(t *testing.T) {
 	for name, others := range map[string][]*sender{
 		"a socket":         many(1, sender{size: 1, isSocket: true}),
 		"300 sockets":      many(300, sender{size: 1, isSocket: true}),
-		"a flood":          many(1, sender{size: 1, flood: 5}),
-		"a flood of large": many(1, sender{size: 150, flood: 1}),
+		"a flood":          many(1, sender{size: 1, noise: 5}),
+		"a flood of large": many(1, sender{size: 150, noise: 1}),
 		"other requests":   many(5, sender{size: 10}),
 	} {
 		for _, size := range []int{1, 20, 500} {
@@ -140,8 +140,8 @@ func TestARequestPassesWhateverTheOthersSend(t *testing.T) {
 func TestASocketGetsItsShareWhateverTheOthersSend(t *testing.T) {
 	for name, others := range map[string][]*sender{
 		"a socket":         many(1, sender{size: 1, isSocket: true}),
-		"a flood":          many(1, sender{size: 1, flood: 5}),
-		"a flood of large": many(1, sender{size: 1000, flood: 1}),
+		"a flood":          many(1, sender{size: 1, noise: 5}),
+		"a flood of large": many(1, sender{size: 1000, noise: 1}),
 		"small requests":   many(50, sender{size: 5}),
 		"large requests":   many(3, sender{size: 1000}),
 	} {
@@ -187,9 +187,9 @@ func TestASmallTurnAdmitsNoLargeRequest(t *testing.T) {
 }
 
 // Covers R3953.
-func TestAFloodPushesOutItsOwnTickets(t *testing.T) {
+func TestANoisySenderPushesOutItsOwnTickets(t *testing.T) {
 	s, c := &sim{rate: 50}, &sender{size: 20}
-	s.senders = []*sender{{size: 1, flood: 100}, c}
+	s.senders = []*sender{{size: 1, noise: 100}, c}
 	s.run(5 * time.Second)
 	if c.passed < 40 || c.mostRefusals > 2 {
 		t.Errorf("%d events passed, after up to %d refusals", c.passed, c.mostRefusals)
@@ -235,7 +235,7 @@ func TestARaisedRateBringsTurnsForward(t *testing.T) {
 	s.senders = []*sender{{size: 1000}, {size: 1000}, c}
 	s.run(1001 * time.Second)
 	s.rate = 1000
-	s.senders = []*sender{{size: 1, flood: 20}, c}
+	s.senders = []*sender{{size: 1, noise: 20}, c}
 	before := c.passed
 	s.run(5 * time.Second)
 	if got := c.passed - before; got < 500 {

@@ -14,7 +14,7 @@ type Load struct {
 	// Behind counts the consumers that are behind, and LagEvents is their
 	// highest lag.
 	Behind, LagEvents int64
-	Worst             Laggard
+	Worst             SlowConsumer
 	// Rank decides which loop's Worst is the worst of all.
 	Rank int64
 	// CatchUp is the part of Behind that reads from a cursor.
@@ -29,7 +29,7 @@ type CatchUp struct {
 }
 
 // Laggard is a copy of what identifies a consumer, for use off its loop.
-type Laggard struct {
+type SlowConsumer struct {
 	serve.Identity
 	QueuedBytes int64
 	remote      netip.AddrPort
@@ -37,10 +37,10 @@ type Laggard struct {
 }
 
 // LoadOf describes laggards, ranked by events. Loop only.
-func LoadOf(l serve.Laggards) Load {
+func LoadOf(l serve.SlowConsumers) Load {
 	r := Load{Behind: int64(l.Count), LagEvents: l.Events, Rank: l.Events}
 	if p := l.Worst; p != nil && !p.Gone() {
-		r.Worst = Laggard{remote: p.RemoteAddr(), client: p.ClientAddr(), QueuedBytes: p.QueuedBytes()}
+		r.Worst = SlowConsumer{remote: p.RemoteAddr(), client: p.ClientAddr(), QueuedBytes: p.QueuedBytes()}
 		if h, ok := p.Member().Owner().(serve.IdentityHandler); ok {
 			r.Worst.Identity = h.Identity()
 		}
@@ -63,7 +63,7 @@ func (l *Load) Add(o *Load) {
 }
 
 // String describes the consumer for a moment.
-func (l Laggard) String() string {
+func (l SlowConsumer) String() string {
 	text := "at a Unix socket"
 	if l.client.IsValid() {
 		text = "at " + ClientText(l.client, l.remote)
