@@ -1,7 +1,7 @@
 package loop
 
-// Pauser is a Transport that can stop reading, so that TCP holds the peer back.
-// Loop only.
+// Pauser is a Transport that can stop reading its socket, so that TCP flow control
+// slows the sender down. Loop only.
 type Pauser interface {
 	// PauseReads stops or resumes reading. It is a request: one more OnData may
 	// follow, and the transport may decline, so the caller must still bound what
@@ -15,8 +15,8 @@ type Pauser interface {
 // BurstHandler is a Handler that learns when input arrives in several reads in a
 // row, so that it can do some work once for all of them.
 type BurstHandler interface {
-	// OnBurst is called with true before the first OnData of such a row, and with
-	// false after the last. The loop reads no other connection in between.
+	// OnBurst is called with true before the first OnData of a series of reads, and
+	// with false after the last. The loop reads no other connection in between.
 	OnBurst(begins bool)
 }
 
@@ -28,8 +28,10 @@ type HalfCloseHandler interface {
 	OnInputEnd() (keepOpen bool)
 }
 
-// WindowHolder is a Handler whose large TCP window counts for a holder, such as a
-// fleet, in a budget. A layer must pass it on with WindowHolderOf.
+// WindowHolder is a Handler that names who is charged for the kernel memory of its
+// connection's large TCP send window. That holder, such as a fleet (a tenant), has a
+// share of a memory budget. A layer that wraps a handler must forward the call, using
+// WindowHolderOf.
 type WindowHolder interface {
 	// WindowHolder returns the holder's name. It may be called from inside Write.
 	WindowHolder() string
@@ -43,9 +45,10 @@ func WindowHolderOf(h Handler) string {
 	return ""
 }
 
-// Socket is a Transport with every optional part. Handlers find those by type
-// assertion, so a layer such as TLS takes and provides a Socket, and the compiler
-// sees to it that none is lost.
+// Socket is a Transport that implements all the optional interfaces. Handlers discover
+// those by type assertion, so a wrapper that omitted one would disable it silently. A
+// layer such as TLS therefore takes and provides a Socket, and the compiler checks that
+// no method is missing.
 type Socket interface {
 	Transport
 	Pauser
@@ -57,7 +60,8 @@ type Socket interface {
 // SocketFunc is an AcceptFunc for a Socket.
 type SocketFunc func(l *Loop, t Socket) Handler
 
-// LayerHandler is a Handler with every optional part, which a layer must pass on.
+// LayerHandler is a Handler that implements the optional interfaces too. A layer such
+// as TLS must forward these calls to the handler that it wraps.
 type LayerHandler interface {
 	Handler
 	BurstHandler

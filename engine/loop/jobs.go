@@ -78,8 +78,8 @@ func (j *Jobs) run() {
 func (j *Jobs) one(job job) {
 	defer job.loop.Recover()
 	if done := job.work(); done != nil {
-		// A full mailbox means a loop that is far behind: the pool waits for it
-		// rather than lose an answer.
+		// A full mailbox means that the loop is far behind. This goroutine waits for
+		// room, because dropping the completion would leave a request unanswered.
 		for job.loop.Post(done) != nil && !job.loop.stopping.Load() {
 			job.loop.awaitMail()
 		}

@@ -13,7 +13,8 @@ import (
 // reads by 700 ms; yielding to the sockets after 1 ms delays them by 2 ms.
 const PassBudget = time.Millisecond
 
-// MaxMail bounds the mailbox of a loop.
+// MaxMail is how many posted functions may wait for one loop. It bounds their memory
+// when the loop falls behind.
 const MaxMail = 1 << 16
 
 // ErrMailboxFull means that a loop is too far behind to take more mail.
@@ -38,15 +39,16 @@ func (SystemClock) Now() time.Time { return time.Now() }
 // AfterFunc implements Clock.
 func (SystemClock) AfterFunc(d time.Duration, f func()) Stopper { return time.AfterFunc(d, f) }
 
-// Drainer is the work that a loop does on each turn besides its mail and its
-// timers: moving entries to sockets. It works until deadline and reports
+// Drainer is work that a loop does in each turn after its posted functions and timers,
+// such as writing log entries to sockets. Drain works until deadline and reports
 // whether work is left. Loop only.
 type Drainer interface {
 	Drain(deadline time.Time) (more bool)
 }
 
-// Loop is one reactor goroutine and all that it owns: connections, groups,
-// timers, scratch. Fields are grouped by owner.
+// Loop is one event loop: its mailbox, timers and drainers. The connections that the
+// loop serves are used only on its goroutine. Fields are grouped by who may access
+// them.
 type Loop struct {
 	// Immutable after construction.
 	ID    int
@@ -83,10 +85,10 @@ type Loop struct {
 	wheel Wheel
 }
 
-// States of the doorbell. A turn is scheduled exactly when the state is
-// stateScheduled. A ring during a turn takes effect after that turn and after pending
-// socket events, so neither a loop that rings itself nor a busy publisher
-// starves the sockets.
+// Values of Loop.wakeState. A turn is scheduled exactly in stateScheduled. A Wake
+// during a turn takes effect only after that turn and after the waiting socket events.
+// So neither a loop that wakes itself nor a busy publisher can keep the sockets from
+// being read.
 const (
 	stateIdle      int32 = iota
 	stateScheduled       // a turn is scheduled
@@ -112,15 +114,15 @@ func New(id int, clock Clock, fatal func(error)) *Loop {
 	return l
 }
 
-// Bind sets how a turn is scheduled. execute is called by any goroutine, also
-// from within a turn, and must make the loop goroutine call Turn soon, but not
-// before the reactor has examined its sockets. It is a doorbell, called once
-// per burst. Bind is called once, before the loop is used.
+// Bind sets how a turn is scheduled. execute is called by any goroutine, also from
+// within a turn. It must make the loop's goroutine call Turn soon, but not before the
+// reactor has polled its sockets. A burst of Wake calls results in one call of execute.
+// Call Bind once, before the loop is used.
 func (l *Loop) Bind(execute func() error) { l.execute = execute }
 
-// BindHop sets how Later runs a function off the loop. The default starts a
-// goroutine; simulated loops queue the function. Call it before the loop is
-// used.
+// BindHop sets how Later gets onto another goroutine, from which it posts its function.
+// The default starts a goroutine; simulated loops use a queue instead. Call it before
+// the loop is used.
 func (l *Loop) BindHop(hop func(func())) { l.hop = hop }
 
 // AddDrainer adds work to each turn. Before the loop runs, or loop only.
@@ -129,9 +131,9 @@ func (l *Loop) AddDrainer(d Drainer) { l.drain = append(l.drain, d) }
 // Now returns the clock's time. Any goroutine.
 func (l *Loop) Now() time.Time { return l.clock.Now() }
 
-// Ring requests a turn; repeated calls are coalesced. Work published before
-// Ring is never missed, because a turn clears the request before it looks for
-// work. Any goroutine.
+// Wake requests a turn; repeated calls are coalesced. Work published before Wake is
+// never missed, because a turn clears the request before it looks for work. Any
+// goroutine.
 func (l *Loop) Wake() {
 	for {
 		switch l.wakeState.Load() {
@@ -153,7 +155,7 @@ func (l *Loop) Wake() {
 // TurnScheduled reports whether a turn is scheduled. Any goroutine.
 func (l *Loop) TurnScheduled() bool { return l.wakeState.Load() == stateScheduled }
 
-// ring schedules a turn. The state must be stateScheduled.
+// scheduleTurn asks the reactor for a turn. The state must be stateScheduled.
 func (l *Loop) scheduleTurn() {
 	if err := l.execute(); err != nil {
 		l.wakeState.Store(stateIdle)
@@ -217,9 +219,9 @@ func (l *Loop) awaitMail() {
 	l.mu.Unlock()
 }
 
-// Turn runs mail, timers and drainers for about PassBudget. Remaining work
-// continues in another turn, after the reactor has read its sockets. Loop only;
-// see Bind.
+// Turn runs posted functions, timers and drainers for about PassBudget. Remaining work
+// continues in another turn, after the reactor has read its sockets. Loop only; see
+// Bind.
 func (l *Loop) Turn() {
 	if l.wakeState.Swap(stateRunning) == stateScheduled { // before any work is looked for
 		l.stats.Wakes++
@@ -247,7 +249,7 @@ func (l *Loop) Turn() {
 	l.stats.BusyTime += end.Sub(start)
 }
 
-// endTurn resets the doorbell or schedules the next turn.
+// endTurn marks the loop idle, or schedules the next turn if there is more work.
 func (l *Loop) endTurn(more bool) {
 	if !more && l.wakeState.CompareAndSwap(stateRunning, stateIdle) {
 		return
@@ -256,12 +258,14 @@ func (l *Loop) endTurn(more bool) {
 	l.scheduleTurn()
 }
 
-// SetReadsLate is for the reactor, which calls it before a turn. After true, it must run
-// another turn with false. Loop only.
+// SetReadsLate sets the result of ReadsLate. The reactor calls it before a turn. After
+// passing true, the reactor must later run another turn with false, so that the loop
+// learns that the overload has ended. Loop only.
 func (l *Loop) SetReadsLate(late bool) { l.readsLate = late }
 
-// ReadsLate reports whether the reactor has been reading the sockets of one poll for long, so
-// that new input waits. Loop only.
+// ReadsLate reports whether the loop is overloaded with input: the reactor has spent so
+// long on the sockets that one poll reported that newly arrived input is noticeably
+// delayed. Loop only.
 func (l *Loop) ReadsLate() bool { return l.readsLate }
 
 // ReadMail runs posted functions outside a turn. A connection calls it before
@@ -273,9 +277,8 @@ func (l *Loop) ReadMail() {
 	}
 }
 
-// drainOne runs d and recovers a panic, so the other drainers still run. d's
-// remaining work then waits for the next ring, so a broken drainer does not
-// spin.
+// drainOne runs d and recovers a panic, so the other drainers still run. d's remaining
+// work then waits for the next Wake, so a broken drainer does not spin.
 func (l *Loop) drainOne(d Drainer, deadline time.Time) (more bool) {
 	defer l.Recover()
 	return d.Drain(deadline)
@@ -296,6 +299,7 @@ func (l *Loop) readMail(deadline time.Time) bool {
 				return false
 			}
 		}
+		// Reading the clock costs more than a typical function, so check every 32.
 		if n&31 == 31 && l.clock.Now().After(deadline) {
 			return true
 		}

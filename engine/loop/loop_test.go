@@ -23,7 +23,7 @@ type drainer func(deadline time.Time) bool
 
 func (d drainer) Drain(deadline time.Time) bool { return d(deadline) }
 
-// TestWakesAreCoalesced: one turn is asked for per burst of rings.
+// TestWakesAreCoalesced: one turn is asked for per burst of wakes.
 func TestWakesAreCoalesced(t *testing.T) {
 	l, _ := newLoop()
 	for range 100 {
@@ -34,7 +34,7 @@ func TestWakesAreCoalesced(t *testing.T) {
 	}
 	l.Turn(0)
 	if l.Turn(0) {
-		t.Error("a second turn without a ring")
+		t.Error("a second turn without a wake")
 	}
 	l.Wake()
 	if l.Executes != 2 || l.Turns() != 1 {
@@ -44,8 +44,8 @@ func TestWakesAreCoalesced(t *testing.T) {
 
 // TestWakeOrder: a turn clears the flag before it looks for work, so that
 // work which is made visible while it looks asks for another turn. With the two
-// lines in Turn turned round the ring below finds the flag set, and the work is
-// lost until somebody else rings.
+// lines in Turn turned round the wake below finds the flag set, and the work is
+// lost until somebody else wakes the loop.
 func TestWakeOrder(t *testing.T) {
 	l, _ := newLoop()
 	work, done := 1, 0
@@ -65,7 +65,7 @@ func TestWakeOrder(t *testing.T) {
 }
 
 // TestWakeRefused: a loop that cannot be woken any more is fatal, unless it
-// is stopping; a later ring tries again.
+// is stopping; a later wake tries again.
 func TestWakeRefused(t *testing.T) {
 	l, _ := newLoop()
 	l.Refuse = errRefused
@@ -109,7 +109,7 @@ func TestMailOrder(t *testing.T) {
 	if want := []int{1, 2, 3, 4}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if !l.Run(1) { // what was posted meanwhile has rung
+	if !l.Run(1) { // what was posted meanwhile has woken the loop
 		t.Error("the loop goes on with nothing to do")
 	}
 }
@@ -158,7 +158,7 @@ func TestMailBudget(t *testing.T) {
 }
 
 // TestTurnOrder: mail, timers, drainers; a drainer with work left gets another
-// turn, and one whose loop was rung meanwhile gets no second one for it.
+// turn, and one whose loop was woken meanwhile gets no second one for it.
 func TestTurnOrder(t *testing.T) {
 	l, clock := newLoop()
 	var got []string
@@ -228,7 +228,7 @@ func TestPanics(t *testing.T) {
 	}
 }
 
-// TestTimers: the clock rings the loop for each timer, in time, whatever was
+// TestTimers: the clock wakes the loop for each timer, in time, whatever was
 // scheduled, fired or cancelled before.
 func TestTimers(t *testing.T) {
 	l, clock := newLoop()
@@ -248,12 +248,12 @@ func TestTimers(t *testing.T) {
 	at := func(d time.Duration) time.Time { return clock.Now().Add(d) }
 
 	l.Schedule(timer("a"), at(10*time.Second))
-	l.Schedule(timer("b"), at(time.Second)) // earlier: the ring moves
+	l.Schedule(timer("b"), at(time.Second)) // earlier: the alarm moves
 	f(999*time.Millisecond, "")
 	f(time.Millisecond+loop.WheelTick, "b")
 	f(9*time.Second, "a")
 
-	// The wheel has run empty, and its last ring is past.
+	// The wheel has run empty, and its last alarm is past.
 	l.Schedule(timer("c"), at(5*time.Second))
 	f(5*time.Second+loop.WheelTick, "c")
 
@@ -267,7 +267,7 @@ func TestTimers(t *testing.T) {
 
 	g := timer("g")
 	l.Schedule(g, at(time.Second))
-	l.Schedule(g, at(3*time.Second)) // later: the old ring finds nothing
+	l.Schedule(g, at(3*time.Second)) // later: the old alarm finds nothing
 	f(2*time.Second, "")
 	f(time.Second+loop.WheelTick, "g")
 
@@ -279,7 +279,7 @@ func TestTimers(t *testing.T) {
 	f(0, "i")
 }
 
-// TestTimerSchedulesItself: a timer that goes on by itself needs no other ring.
+// TestTimerSchedulesItself: a timer that goes on by itself needs no other wake.
 func TestTimerSchedulesItself(t *testing.T) {
 	l, clock := newLoop()
 	fired := 0
@@ -303,7 +303,7 @@ func TestTimerSchedulesItself(t *testing.T) {
 func TestLastTurn(t *testing.T) {
 	l, clock := newLoop()
 	if !l.LastTurn().IsZero() {
-		t.Error("it turned before it was rung")
+		t.Error("it turned before it was woken")
 	}
 	l.Wake()
 	l.Turn(0)

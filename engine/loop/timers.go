@@ -11,31 +11,34 @@ const (
 	timerStride = 8
 )
 
-// alarm rings a loop when its wheel needs to advance. Owned by the loop.
+// alarm wakes a loop when its wheel needs to advance. Owned by the loop.
 type alarm struct {
 	at    time.Time                // zero when it is not set
 	timer Stopper                  // nil before the first use
 	set   func(wait time.Duration) // if not nil, it replaces timer
 }
 
-// BindAlarm lets the reactor wake the loop for its timers, in place of the clock. set must
-// have Turn called after wait, and replaces its own earlier call. With nil, the clock does
-// that again from the next timer on. Loop only.
+// BindAlarm lets the reactor, instead of Clock.AfterFunc, wake the loop for its timers.
+// set must arrange a call of Turn after wait, and each call of set replaces the one
+// before. Passing nil goes back to the clock, starting with the next timer. Loop only.
 func (l *Loop) BindAlarm(set func(wait time.Duration)) { l.alarm.set = set }
 
 // resetter is a Stopper that can be used again, as a time.Timer can.
 type resetter interface{ Reset(d time.Duration) bool }
 
-// Began returns when the loop was made. Timers that are due a multiple of
-// WheelTick later share their wake-ups with all distant timers. Any goroutine.
+// Began returns when the loop was created. Distant timers are rounded up to multiples
+// of WheelTick from this time, so a caller that aligns its own timers in the same way
+// causes no extra wake-ups. Any goroutine.
 func (l *Loop) Began() time.Time { return l.wheel.start }
 
 // Schedule sets t to fire at when (LOOP-3). Loop only.
 func (l *Loop) Schedule(t *Timer, when time.Time) {
 	w := &l.wheel
 	tick := w.tick(when)
-	// The wheel's own time is stale on an idle loop, but it saves most readings of
-	// the clock.
+	// Round a distant timer up to a multiple of WheelTick, so that such timers share
+	// wake-ups. The wheel's position (w.at) is checked first because that is cheaper
+	// than reading the clock. It is stale on an idle loop, so the clock has to confirm
+	// that the timer is distant.
 	if odd := tick % coarseTicks; odd != 0 && tick-w.at > int64(nearTimer/TimerTick) && when.Sub(l.Now()) > nearTimer {
 		tick += coarseTicks - odd
 	}
@@ -59,16 +62,16 @@ func (l *Loop) fireTimers(start time.Time) (more bool) {
 	return false
 }
 
-// setAlarm makes the clock ring when the wheel next needs to advance.
+// setAlarm arranges for the loop to be woken when the wheel next needs to advance.
 func (l *Loop) setAlarm() {
 	a := &l.alarm
 	now := l.Now()
 	due := l.wheel.Next()
 	if !a.at.After(now) {
-		a.at = time.Time{} // it has rung
+		a.at = time.Time{} // it has fired
 	}
 	if due.IsZero() || (!a.at.IsZero() && !due.Before(a.at)) {
-		return // no ring is needed, or an earlier one is on its way
+		return // no timer is waiting, or the alarm is already set early enough
 	}
 	a.at = due
 	wait := max(due.Sub(now), 0)

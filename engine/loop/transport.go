@@ -30,8 +30,9 @@ type Transport interface {
 	// OnClose follows from the loop, not from inside Abort.
 	Abort()
 
-	// StreamBuffers bounds what waits in the kernel for a connection that will
-	// carry a stream, so that urgent frames and writability come in time.
+	// StreamBuffers limits the unsent bytes in the kernel's send buffer, for a
+	// connection that will carry a stream of events. With a large buffer, an urgent
+	// frame would wait behind much older data, and OnWritable would come late.
 	StreamBuffers()
 
 	// RemoteAddr returns the peer's address, the zero value for Unix sockets.

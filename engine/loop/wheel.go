@@ -7,19 +7,23 @@ import (
 )
 
 const (
-	// TimerTick is the resolution of timers that are at most 10 s away.
+	// TimerTick is the resolution of timers that are at most 10 s away. It is fine
+	// enough for the delays of batched deliveries, and lets timers that are due close
+	// together share a wake-up.
 	TimerTick = 2 * time.Millisecond
 	// WheelTick is the resolution of timers that are further away, counted from
 	// Loop.Began. Heartbeats and idle timeouts therefore wake a loop at most 20
 	// times a second, however many connections it has.
 	WheelTick = 50 * time.Millisecond
 
-	// nearTimer is the longest wait that has the resolution of TimerTick.
+	// nearTimer is the longest wait that has the resolution of TimerTick. Beyond it,
+	// being late by a WheelTick is an error of at most 0.5 %.
 	nearTimer = 10 * time.Second
 	// coarseTicks is WheelTick in ticks of the wheel.
 	coarseTicks = int64(WheelTick / TimerTick)
-	// wheelSlots makes a round 25.6 s. It is a multiple of coarseTicks, so that
-	// timers that wait for several rounds also share their slots.
+	// wheelSlots makes one revolution of the wheel 25.6 s. It is a multiple of
+	// coarseTicks, so that distant timers fall into the same few slots in every
+	// revolution.
 	wheelSlots = 512 * coarseTicks
 )
 
@@ -37,9 +41,10 @@ type Timer struct {
 // Scheduled reports whether the timer is waiting.
 func (t *Timer) Scheduled() bool { return t.when != 0 }
 
-// Wheel holds timers in slots of TimerTick. Scheduling and cancelling are
-// constant time; a timer further away than one turn of the wheel stays in its
-// slot for more rounds. Timers fire late by at most one tick, never early.
+// Wheel is a timing wheel: a circular array with one list of timers for each TimerTick.
+// Scheduling and cancelling take constant time. A timer that is more than one
+// revolution away stays in its slot until the right revolution. Timers fire late by at
+// most one tick, and never early.
 type Wheel struct {
 	start time.Time
 	at    int64  // the last tick whose slot was opened
@@ -96,9 +101,9 @@ func (w *Wheel) Cancel(t *Timer) {
 	w.count--
 }
 
-// Next returns when the next slot in use comes up, the zero time when there is
-// none. A timer that was cancelled or needs more rounds makes this early, never
-// late.
+// Next returns when the next non-empty slot is due, or the zero time if there are no
+// timers. The result may be too early, if a timer was cancelled or belongs to a later
+// revolution, but never too late.
 func (w *Wheel) Next() time.Time {
 	switch {
 	case w.count == 0:
@@ -115,8 +120,8 @@ func (w *Wheel) Advance(now time.Time, run func(func())) {
 	}
 }
 
-// step fires one timer that is due at now, or puts one back that needs more
-// rounds. It reports whether there was one.
+// step fires one timer that is due at now, or puts one back that belongs to a later
+// revolution. It reports whether it found a timer.
 func (w *Wheel) step(now time.Time, run func(func())) bool {
 	if w.open == nil && !w.openSlot(int64(now.Sub(w.start)/TimerTick)) {
 		return false
@@ -130,9 +135,9 @@ func (w *Wheel) step(now time.Time, run func(func())) bool {
 	return true
 }
 
-// openSlot moves on to the next slot in use, but not beyond the tick to, and
-// reports whether there was one. Its timers leave the slot together, so that
-// what they schedule waits for a later tick.
+// openSlot advances to the next non-empty slot, but not beyond the tick to, and reports
+// whether there was one. It moves all the slot's timers to w.open at once, so that a
+// timer which is scheduled by one of their callbacks waits for a later tick.
 func (w *Wheel) openSlot(to int64) bool {
 	if to-w.at > wheelSlots { // the clock jumped: each slot is opened once
 		w.at = to - wheelSlots

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// pendingBytes bounds the memory of unfinished handshakes (TLS-3). It is room
-	// for 4,000 that wait for their second flight.
+	// pendingBytes bounds the memory of unfinished handshakes (TLS-3). It is room for
+	// 4,000 that wait for the client's second round of handshake messages.
 	pendingBytes = 112 << 20
 	// What a handshake costs before its first step and after it, beside its input.
 	// Both are measured; the second includes the coroutine's stack.

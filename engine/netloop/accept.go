@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Back-off after an accept that failed: waiting doubles between these.
+// The wait after a failed accept doubles from minBackoff to maxBackoff. A brief
+// shortage of descriptors then delays little, and a lasting one does not spin.
 const (
 	minBackoff = 5 * time.Millisecond
 	maxBackoff = time.Second
@@ -24,8 +25,9 @@ type Refusals struct {
 	Cap int64
 	// Suspended counts those that RefuseNew turned away.
 	Suspended int64
-	// Descriptors counts those refused because the process ran out of descriptors.
-	// They get a 503 through the spare descriptor, or are closed.
+	// Descriptors counts those refused because the process ran out of file descriptors.
+	// The server frees a reserved descriptor to accept them, and answers 503 or just
+	// closes them.
 	Descriptors int64
 	// Failed counts those that the reactor could not take.
 	Failed int64
@@ -162,8 +164,9 @@ func (s *Server) registerFailed(c *conn, err error) {
 	s.log.Debug("cannot register a connection with its event loop", "error", err)
 }
 
-// takeAddr converts a and clears its zone. Otherwise gnet would put the zone
-// string, which package net shares, into a pool of writable buffers on close.
+// takeAddr converts a to a netip.AddrPort, and clears the IPv6 zone in a itself. On
+// close, gnet recycles the memory of an address's zone string as a writable buffer,
+// which would corrupt a string that package net shares.
 func takeAddr(a net.Addr) netip.AddrPort {
 	t, ok := a.(*net.TCPAddr)
 	if !ok {

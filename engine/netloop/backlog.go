@@ -6,7 +6,8 @@ import (
 	"syscall"
 )
 
-// longBacklog is about as many connections as are accepted in a millisecond.
+// longBacklog is the length from which a listener's accept queue counts as long; see
+// AcceptIsBehind. It is about as many connections as are accepted in a millisecond.
 const longBacklog = 32
 
 // backlogs are the atomic figures of all TCP listeners' accept queues.
@@ -56,8 +57,9 @@ func (b *backlog) measure() {
 	_ = b.raw.Control(func(fd uintptr) {
 		length, limit := acceptQueue(int(fd))
 		b.set(length >= longBacklog)
-		// A full queue holds one more than its limit, and one has just left. The
-		// kernel also drops damaged packets, so its counter alone proves nothing.
+		// Count drops only if the queue was full before this accept. A full queue holds
+		// limit+1 connections, and one has just been accepted. The drop counter alone
+		// does not prove an overflow, because it also counts damaged packets.
 		if limit > 0 && length >= limit {
 			b.countDrops(int(fd), limit)
 		}

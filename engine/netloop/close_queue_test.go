@@ -9,7 +9,7 @@ import (
 )
 
 // Many connections that fail in one turn are all closed (the list of the
-// doomed is cut by time and continued).
+// connections to close is worked off over several turns).
 func TestManyDoomedAtOnce(t *testing.T) {
 	const n = 1500
 	peers := make(chan *peer, n)
@@ -44,7 +44,7 @@ func TestDoomedByDrainer(t *testing.T) {
 	d := &closer{}
 	s := serve(t, Config{}, with(peers, nil), func(s *Server) {
 		s.Loops()[0].AddDrainer(d)
-		s.checkEvery = time.Hour // no other ring
+		s.checkEvery = time.Hour // no other wake
 	})
 	s.dial(t)
 	p := recv(t, "connection", peers)

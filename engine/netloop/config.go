@@ -49,7 +49,7 @@ type Config struct {
 	// those of InheritedListeners. The server owns them once Listen succeeds.
 	Listeners []net.Listener
 
-	// Doors are further listeners, each set with layers of its own.
+	// Doors are further listener groups, each with layers of its own.
 	Doors []ListenerGroup
 
 	// Loops is the number of event loops, 0 for one per usable CPU.
@@ -66,11 +66,14 @@ type Config struct {
 	// for 256 KiB. The kernel caps it at net.core.wmem_max and doubles it for its
 	// bookkeeping (socket(7), SO_SNDBUF).
 	SendBufferBytes int
-	// TuneWindows lets the kernel size the window of a TCP stream on Linux and
-	// macOS, and bounds only what is unsent. Other streams keep the fixed buffer.
+	// TuneWindows lets the kernel size the send buffer of a TCP connection that streams
+	// events, on Linux and macOS, so that distant readers get a large window. Only the
+	// bytes not yet sent are then bounded. Unix sockets and other systems keep the
+	// fixed buffer.
 	TuneWindows bool
-	// Windows, if set, bounds what all tuned windows take beyond the fixed buffer.
-	// A stream's handler names its holder; see loop.WindowHolder.
+	// Windows, if set, is the budget for the kernel memory that all such connections
+	// use beyond the fixed buffer. Each connection's handler names the holder that is
+	// charged; see loop.WindowHolder.
 	Windows *share.Budget
 
 	// Log receives messages for operators; nil selects slog.Default.

@@ -15,10 +15,10 @@ type conn struct {
 	r      *reactor // its loop
 	remote netip.AddrPort
 	gen    int32  // gnet only: distinguishes connections that reuse a descriptor number
-	group  uint16 // its index in Server.groups
+	group  uint16 // index of its listener group in Server.groups
 
-	// Owned by the loop; opened is also read by the collector once the
-	// registration is over.
+	// Owned by the loop. Server.collect also reads opened, after the registration has
+	// finished.
 	creditKiB int16 // what may be written before the window is reviewed; see window.go
 
 	opened       bool
@@ -132,10 +132,12 @@ func (c *conn) fail(err error) {
 }
 
 const (
-	// readBytes is the size of one read.
+	// readBytes is the size of one read. It bounds the work of one OnData call, during
+	// which the loop serves no other connection.
 	readBytes = 16 << 10
-	// shareReads and shareTime bound what one connection gets before the loop
-	// serves the others. The rest of its input waits in the kernel.
+	// shareReads and shareTime bound how many reads, and how much time, one connection
+	// gets before the loop serves the others. The rest of its input waits in the
+	// kernel, so a fast sender cannot delay other connections.
 	shareReads = 4
 	shareTime  = loop.PassBudget / 2
 )
@@ -149,8 +151,8 @@ func (c *conn) deliver(p []byte) {
 	}
 }
 
-// readShare hands on buf, a full read, and reads more into it while the
-// connection has not used up its share.
+// readShare passes buf, which one read has filled, to the handler. More input is
+// probably waiting, so it reads into buf again, up to shareReads and shareTime.
 func (c *conn) readShare(buf []byte) {
 	c.noteBurst(true)
 	defer c.noteBurst(false)
@@ -209,8 +211,9 @@ func (c *conn) end(err error) {
 	c.h = nil
 }
 
-// reason returns the error for OnClose. A close that neither side requested is
-// attributed to the server.
+// reason returns the error for OnClose. why is the error that this package recorded,
+// and err is the reactor's. If neither the peer nor the handler closed the connection,
+// the server is stopping or the loop has died.
 func (c *conn) reason(why, err error) error {
 	switch {
 	case why != nil:
@@ -225,8 +228,8 @@ func (c *conn) reason(why, err error) error {
 	return ErrLoopDied
 }
 
-// The calls into the engine: a panic is counted by the loop and contained to
-// the connection (R14). ok is false after one.
+// The following functions call the handler. If it panics, the loop counts the panic and
+// ok is false, so that the caller ends only this connection (R14).
 
 func (c *conn) callAccept() (ok bool) {
 	defer c.r.loop.Recover()

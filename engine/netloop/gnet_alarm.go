@@ -13,9 +13,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// alarm wakes a loop for its timers, with a timerfd in the loop's epoll set. A timer of the
-// runtime would wake another thread, to start a goroutine that rings the doorbell. With a
-// delay of 50 ms, that took 4 % of the relay's CPU time. Owned by the loop once it is bound.
+// alarm wakes a loop for its timers, with a timerfd in the loop's epoll set. A Go
+// runtime timer would wake another thread, which would start a goroutine just to write
+// to the loop's wake-up socket. With deliveries batched every 50 ms, that took 4 % of
+// the relay's CPU time. Owned by the loop once it is bound.
 type alarm struct {
 	reactor *reactor
 	fd      int           // gnet's descriptor, which it closes when the loop ends
@@ -34,13 +35,16 @@ func (r *reactor) bindAlarm() error {
 	}
 	defer closeDescriptor(timer)
 
-	// A seccomp profile may deny only this call. In set, it would be too late to fall back.
+	// Try timerfd_settime now, because a seccomp profile may allow timerfd_create and
+	// deny this call. If it first failed in alarm.set, it would be too late to fall
+	// back to the runtime's timers.
 	if err := unix.TimerfdSettime(timer, 0, &unix.ItimerSpec{}, nil); err != nil {
 		return os.NewSyscallError("timerfd_settime", err)
 	}
 
-	// gnet takes only sockets, but then reads whatever has the descriptor's number.
-	// TestTimersFireWithoutTheWakeUpSocket fails if an upgrade breaks this.
+	// gnet registers only sockets, but afterwards reads whichever file has that
+	// descriptor number. So register a socket, and then replace it with the timerfd.
+	// TestTimersFireWithoutTheWakeUpSocket fails if a gnet upgrade breaks this.
 	nc, peer, err := socketPair()
 	if err != nil {
 		return err
@@ -87,8 +91,10 @@ func (a *alarm) answer() {
 	a.reactor.run()
 }
 
-// wakeIfLate follows a read. The alarm waits behind the other sockets of a poll, which may be
-// thousands, whereas a loop that is rung gets its turn between them.
+// wakeIfLate is called after each read, and wakes the loop if the alarm is overdue by a
+// turn's length. The timerfd is handled in order with the other sockets of a poll,
+// which may be thousands, whereas a woken loop gets its turn between two of their
+// reads.
 func (a *alarm) wakeIfLate(now time.Duration) {
 	if a.due != 0 && now-a.due >= loop.PassBudget {
 		a.due = 0

@@ -38,7 +38,7 @@ func TestTimersFireWithoutTheWakeUpSocket(t *testing.T) {
 		l.Schedule(&timer, due)
 	})
 	if got := recv(t, "the last timer", wakes); got >= timers/2 {
-		t.Errorf("the doorbell rang %d times for %d timers", got, timers)
+		t.Errorf("the loop was woken %d times for %d timers", got, timers)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestAnAlarmBehindManyReadsWakesTheLoop(t *testing.T) {
 		t.Helper()
 		a.wakeIfLate(now)
 		if r.loop.TurnScheduled() != want {
-			t.Fatalf("at %v, the loop is rung: %v", now, !want)
+			t.Fatalf("at %v, the loop is woken: %v", now, !want)
 		}
 	}
 	f(time.Hour, false) // it is not set

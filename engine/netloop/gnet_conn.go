@@ -70,9 +70,9 @@ func forgetAddrs(g gnet.Conn) {
 	}
 }
 
-// detach keeps c open after the peer's FIN if its handler has more to send, and
-// reports whether it did. gnet closes its descriptor in any case, so c continues
-// on a duplicate that only the watcher knows.
+// detach keeps c open after the peer's FIN if its handler has more to send, and reports
+// whether it did. gnet always closes its descriptor at a FIN, so c continues on a
+// duplicate of the descriptor, which only the writability watcher polls.
 func (c *conn) detach() bool {
 	if !c.outlivesInput() {
 		return false

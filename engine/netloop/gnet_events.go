@@ -52,7 +52,7 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	return gnet.None
 }
 
-// OnClose implements gnet.EventHandler. A keeper is closed only when its event
+// OnClose implements gnet.EventHandler. A wake-up socket is closed only when its event
 // loop ends.
 func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 	switch c := g.Context().(type) {
@@ -73,13 +73,14 @@ func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 	return gnet.None
 }
 
-// keeper is an internal socket that each event loop holds for its lifetime.
-// Registering it tells us which event loop we got, a write to its other end
-// wakes the loop, and its OnClose signals that the loop has ended.
+// wakeSocket is the wake-up socket: one end of a socket pair, which an event loop holds
+// for its lifetime. A write to the other end wakes the loop. Registering the socket
+// also tells us which of gnet's event loops we got, and its OnClose signals that the
+// loop has ended.
 //
-// gnet's EventLoop.Execute could wake the loop too, but it allocates twice per
-// call, and a task that calls it again runs before any socket is polled. A
-// readable socket waits its turn among the others.
+// gnet's EventLoop.Execute could wake the loop too, but it allocates twice per call,
+// and a task that calls it again runs before any socket is polled. A readable socket
+// waits its turn among the others.
 type wakeSocket struct {
 	reactor *reactor
 	peer    int  // descriptor of the other end
@@ -87,8 +88,9 @@ type wakeSocket struct {
 	fd      int  // gnet's descriptor; set with opened
 }
 
-// registerWakeSockets gives each reactor its event loop. The library places a socket
-// in the loop that has the fewest, so that each gets one.
+// registerWakeSockets pairs each reactor with one of gnet's event loops. gnet assigns a
+// new socket to the loop with the fewest, so registering one wake-up socket for each
+// reactor puts one in each loop.
 func (s *Server) registerWakeSockets() error {
 	seen := map[gnet.EventLoop]bool{}
 	for _, r := range s.reactors {

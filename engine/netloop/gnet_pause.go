@@ -20,7 +20,7 @@ import (
 // two to every entry.
 const readEvents = unix.EPOLLIN | unix.EPOLLPRI | unix.EPOLLERR | unix.EPOLLHUP
 
-// enablePausing finds each reactor's epoll set by the keeper socket in it.
+// enablePausing finds each reactor's epoll set by the wake-up socket in it.
 func (s *Server) enablePausing() {
 	sets := epollSets()
 	for _, k := range s.wakeSockets {
@@ -34,8 +34,9 @@ func (s *Server) enablePausing() {
 	}
 }
 
-// epollSets maps descriptors to their epoll sets. It includes only entries that
-// PauseReads would restore exactly.
+// epollSets reads /proc to map each polled descriptor to the epoll set that contains
+// it. It includes only entries whose events and data are what setReading registers, so
+// that resuming a paused connection restores its entry exactly.
 func epollSets() map[int]int {
 	sets := map[int]int{}
 	files, _ := os.ReadDir("/proc/self/fdinfo")
@@ -67,8 +68,9 @@ func (c *conn) setReading(on bool) {
 	}
 }
 
-// watchHangUp has the watcher report when a connection that is not being read
-// breaks. Waiting for writability includes that.
+// watchHangUp asks the watcher to report if a connection that is not being read breaks,
+// since gnet no longer sees it. A connection that already waits for writability gets
+// that report anyway.
 func (c *conn) watchHangUp() {
 	if c.ReadsPaused() && !c.armed && !c.closePending {
 		c.arm()

@@ -96,7 +96,7 @@ func TestPitfallExhaustionEndsEngine(t *testing.T) {
 	}
 }
 
-// Execute is not first-in first-out once 1,024 tasks wait. Hence a doorbell.
+// Execute is not first-in first-out once 1,024 tasks wait. Hence a wake-up socket.
 func TestPitfallExecuteReorders(t *testing.T) {
 	r := startReactor(t, &hooks{})
 	c, _ := r.pair()
@@ -291,7 +291,7 @@ func TestPitfallSelfExecuteStarvesReads(t *testing.T) {
 }
 
 // A loop that dies does so silently: Execute still says yes, and nothing runs.
-// Hence the keeper sockets and the liveness check.
+// Hence the wake-up sockets and the liveness check.
 func TestPitfallDeadLoopIsSilent(t *testing.T) {
 	closed := make(chan struct{})
 	r := startReactor(t, &hooks{closed: func(gnet.Conn, error) { close(closed) }})
@@ -311,7 +311,7 @@ func TestPitfallDeadLoopIsSilent(t *testing.T) {
 	}
 }
 
-// Registration happens by the client's least connections, keepers included:
+// Registration happens by the client's least connections, wake-up sockets included:
 // enrolling as many sockets as there are loops reaches each.
 func TestPitfallEnrolReachesEachLoop(t *testing.T) {
 	const loops = 8

@@ -10,14 +10,17 @@ import (
 	"github.com/panjf2000/gnet/v2"
 )
 
-// longPoll is how long the sockets of one poll may take before reads count as late.
+// longPoll is how long the reactor may spend on the sockets of one poll before it
+// reports overload through loop.Loop.ReadsLate. New input waits for the next poll, so
+// this is also the delay that it suffers. It is far above a turn's length, so that an
+// ordinary burst does not count.
 const longPoll = 20 * time.Millisecond
 
 // reactorDriver is gnet's part of a reactor.
 type reactorDriver struct {
 	// Set once, before the loop is woken.
 	el     gnet.EventLoop
-	wakeFD int // the keeper socket's other end; a write schedules a turn
+	wakeFD int // the wake-up socket's other end; a write schedules a turn
 
 	// Owned by the loop.
 	closing  bool               // Run is scheduled
@@ -30,8 +33,8 @@ type reactorDriver struct {
 	epoll atomic.Pointer[int] // gnet's epoll set; nil if reads cannot pause
 }
 
-// execute is the doorbell of the loop: any goroutine. Before the loops run it
-// does nothing, since starting rings each of them once.
+// execute asks the event loop for a turn, by writing to its wake-up socket. Before the
+// loops run it does nothing, since startLoops wakes each of them once. Any goroutine.
 func (r *reactor) execute() error {
 	s := r.srv
 	s.wakeMu.RLock()
@@ -45,16 +48,18 @@ func (r *reactor) execute() error {
 	return writeWakeByte(r.wakeFD)
 }
 
-// handleWake runs the turn that the doorbell has asked for. Loop only.
+// handleWake runs a turn when the wake-up socket is readable. Loop only.
 func (r *reactor) handleWake() {
 	r.pollFrom = 0
 	r.loop.SetReadsLate(false)
 	r.run()
 }
 
-// runBetweenReads runs an overdue turn. The doorbell waits among the other sockets, so the time
-// for which it stays unanswered is also what new input waits (R2713). It has rung, so
-// handleWake follows. Loop only.
+// runBetweenReads runs an overdue turn between the reads of two connections, and tells
+// the loop whether reads are late. The wake-up socket waits in line with the other
+// sockets, so the time for which it stays unread also measures how long new input waits
+// (R2713). The socket is already readable, so handleWake will follow and clear the
+// flag. Loop only.
 func (r *reactor) runBetweenReads() {
 	if r.pollFrom == 0 {
 		r.pollFrom = r.meter.Busy
@@ -63,7 +68,7 @@ func (r *reactor) runBetweenReads() {
 	r.run()
 }
 
-// doom puts c on the list of connections to close. Loop only.
+// queueClose puts c on the list of connections to close. Loop only.
 func (r *reactor) queueClose(c *conn) {
 	if r.current == c {
 		return // the event's return value closes it
@@ -80,18 +85,19 @@ func (r *reactor) closeSoon() {
 	}
 }
 
-// Run implements gnet.Runnable and closes the marked connections. Tasks run
-// after all events of a poll; closing during a turn, which is one of those
-// events, could leave later events pointing at a closed connection. It always
-// returns nil, because a task's error could stop the reactor. Loop only.
+// Run implements gnet.Runnable and closes the connections that are marked for closing.
+// gnet runs such tasks after all the socket events of a poll. A turn runs as one of
+// those events, so closing there could leave later events pointing at a closed
+// connection. Run always returns nil, because a task's error could stop the reactor.
+// Loop only.
 func (r *reactor) Run(context.Context) error {
 	r.closing = false
 	r.closeSome()
 	return nil
 }
 
-// writeWakeByte writes one byte. A full buffer counts as success: the other end is
-// readable.
+// writeWakeByte writes one byte to a wake-up socket. A full buffer counts as success,
+// because the loop's end is then readable already.
 func writeWakeByte(fd int) error {
 	_, err := writeSocket(fd, wakeByte[:])
 	return err

@@ -117,16 +117,16 @@ func (s *Server) collect() {
 	}
 }
 
-// acceptFirst makes a loop yield its processor in each turn while connections
-// are being registered. Busy loops occupy all processors, so each of the
-// goroutines that a new connection passes through would otherwise wait 10 ms
-// for the runtime to preempt one.
+// acceptFirst is a drainer that calls runtime.Gosched in each turn while new
+// connections are being registered. A new connection passes through several goroutines
+// on its way to a loop. When busy loops occupy all processors, each of those goroutines
+// would otherwise wait 10 ms for the runtime to preempt a loop.
 type acceptFirst struct{ srv *Server }
 
 // Drain implements loop.Drainer.
 func (a acceptFirst) Drain(time.Time) (more bool) {
-	// The runtime resumes a goroutine that yielded after 61 others at the latest,
-	// which is enough for about 15 connections.
+	// One Gosched lets at most 61 other goroutines run before this one resumes, which
+	// is enough to register about 15 connections. So yield several times.
 	const yields = 8
 	for i := 0; i < yields && len(a.srv.registering) > 0; i++ {
 		runtime.Gosched()

@@ -15,7 +15,7 @@ import (
 
 // The real layers work on the sockets of either driver: more data than the
 // kernel takes at once, the announced address, and a refusal at the cap that all
-// doors share. Covers R990.
+// listener groups share. Covers R990.
 func TestDriverCarriesProxyHeaderAndTLS(t *testing.T) {
 	const source = "192.0.2.7:4711"
 	ca := testcert.NewCA()

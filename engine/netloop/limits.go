@@ -20,31 +20,36 @@ type Limits struct {
 }
 
 const (
+	// Bounds of Limits.slots, and of the descriptors reserved for other uses. The
+	// minimums keep a process with a tiny limit working, and the maximums leave nearly
+	// all of a large limit to connections.
 	minSlots, maxSlots = 2, 64
 	minOther, maxOther = 8, 256
 
 	// loopDescriptors are what one event loop holds: its epoll set, its
-	// eventfd and both ends of the keeper socket. The net driver needs none of
+	// eventfd and both ends of the wake-up socket. The net driver needs none of
 	// these, but has the same caps.
 	loopDescriptors = 4
 	// ownDescriptors are the watcher's epoll set and eventfd and the spare.
 	ownDescriptors = 3
 )
 
-// deriveLimits computes the connection cap from the descriptor limit and the
-// number already open. Only the cap keeps growing with the limit; the constants
-// above bound the rest.
+// deriveLimits computes the connection cap from the descriptor limit and the number of
+// descriptors already open. The reserve grows with the limit only up to the constants
+// above, so all further descriptors go to connections.
 func deriveLimits(limit uint64, open int, cfg *Config) (Limits, error) {
 	n := int(min(limit, math.MaxInt32))
 	l := Limits{Descriptors: n, Reserve: cfg.Reserve, slots: min(max(n/32, minSlots), maxSlots)}
 	if l.Reserve == 0 {
-		// A socket has two descriptors during registration, and a lingering one no
-		// longer counts as a connection. other covers files, databases and lookups.
+		// Reserve two descriptors for each slot: a socket has a second descriptor while
+		// it is being registered, and a socket that lingers after its close no longer
+		// counts as a connection. other covers files, databases and DNS lookups.
 		other := min(max(n/8, minOther), maxOther)
 		addrs, _ := cfg.addrs()
 		l.Reserve = open + cfg.Loops*loopDescriptors + 2*len(addrs) + ownDescriptors +
 			2*l.slots + other
-		// Alarms only save CPU time, so they give way to a MaxConns that needs their descriptors.
+		// Each loop's timerfd (see alarm) needs a descriptor too. It only saves CPU
+		// time, so the loops do without it if MaxConns needs those descriptors.
 		l.hasAlarms = n-l.Reserve-cfg.Loops >= max(cfg.MaxConns, 1)
 		if l.hasAlarms {
 			l.Reserve += cfg.Loops

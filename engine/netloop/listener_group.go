@@ -7,8 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// Door is a set of listeners whose connections pass through layers of their own,
-// such as TLS. All doors of a server share its loops and its connection cap.
+// ListenerGroup is a set of listeners whose connections pass through the same layers,
+// such as TLS. All groups of a server share its loops and its connection cap.
 type ListenerGroup struct {
 	// Addrs and Listeners are like those of Config.
 	Addrs     []string
@@ -19,15 +19,17 @@ type ListenerGroup struct {
 
 // Layer is a protocol between a socket and its handler.
 type Layer interface {
-	// Accept returns the handler of t, on t's loop. It passes the transport that
-	// it provides to next.
+	// Accept returns the layer's handler for the socket t, on t's loop. The layer wraps
+	// t in a socket of its own, and passes that to next to get the handler above it.
 	Accept(l *loop.Loop, t loop.Socket, next loop.SocketFunc) loop.Handler
-	// Wrap is the layer as a blocking connection, for refusals, which no loop
-	// serves. It must not block itself. Any goroutine.
+	// Wrap applies the layer to an ordinary blocking net.Conn. The server uses it to
+	// answer connections that it refuses, which never reach a loop. Wrap itself must
+	// not block. Any goroutine.
 	Wrap(nc net.Conn) net.Conn
 }
 
-// door is a Door of a server. Immutable once the server listens.
+// listenerGroup is a ListenerGroup with its open listeners. Immutable once the server
+// listens.
 type listenerGroup struct {
 	ListenerGroup
 	index  uint16
@@ -35,12 +37,12 @@ type listenerGroup struct {
 	bound  []net.Listener
 }
 
-// doors returns the door of Addrs and Listeners, and then those of Doors.
+// groups returns the group formed by Addrs and Listeners, followed by those in Doors.
 func (c *Config) groups() []ListenerGroup {
 	return append([]ListenerGroup{{Addrs: c.Addrs, Listeners: c.Listeners}}, c.Doors...)
 }
 
-// addrs returns the addresses of all doors, and how many open listeners they have.
+// addrs returns the addresses of all groups, and how many open listeners they have.
 func (c *Config) addrs() (addrs []string, listeners int) {
 	for _, d := range c.groups() {
 		addrs, listeners = append(addrs, d.Addrs...), listeners+len(d.Listeners)
@@ -57,7 +59,7 @@ func newListenerGroup(index int, cfg ListenerGroup, accept loop.AcceptFunc) *lis
 	return d
 }
 
-// listenGroups opens the addresses of every door or of none, and returns all
+// listenGroups opens the addresses of every group or of none, and returns all
 // listeners.
 func listenGroups(groups []*listenerGroup) ([]net.Listener, error) {
 	var opened, all []net.Listener
@@ -83,7 +85,7 @@ func (s *Server) GroupAddrs(i int) []net.Addr {
 	return addrsOf(s.groups[1+i].bound)
 }
 
-// wrap returns nc behind the door's layers.
+// wrap returns nc behind the group's layers.
 func (d *listenerGroup) wrap(nc net.Conn) net.Conn {
 	for _, layer := range d.Layers {
 		nc = layer.Wrap(nc)

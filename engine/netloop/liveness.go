@@ -5,15 +5,16 @@ import (
 	"time"
 )
 
-// Liveness: a loop that makes no turn in this many checks is dead. Checks are
-// counted, not time, so that a suspended process does not count as hanging.
+// A loop counts as dead if it finishes no turn during livenessChecks checks in a row. A
+// healthy turn takes a millisecond, so this leaves a wide margin. Counting checks
+// instead of elapsed time keeps a suspended process from looking hung.
 const (
 	livenessEvery  = time.Second
 	livenessChecks = 10
 )
 
 // checkLiveness detects hung or dead loops, which gnet does not report in
-// client mode. It rings each loop so that idle ones take a turn too.
+// client mode. It wakes each loop so that idle ones take a turn too.
 func (s *Server) checkLiveness() {
 	tick := time.NewTicker(s.checkEvery)
 	defer tick.Stop()

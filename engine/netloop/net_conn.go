@@ -70,10 +70,10 @@ func (c *conn) open() {
 	go c.watch()
 }
 
-// watch reports each change of the socket's input side to the loop, until the
-// close. It reads nothing, so a connection needs no buffer, and a pause need not
-// interrupt it. The runtime's poller is edge-triggered: the loop hears of a change
-// once, and must come back by itself until a read would block.
+// watch notifies the loop whenever the socket gets input, a FIN or an error, until it
+// is closed. It reads nothing itself, so a connection needs no buffer, and pausing
+// reads need not interrupt it. The runtime's poller is edge-triggered: it reports each
+// change once, so the loop must keep reading until a read would block.
 func (c *conn) watch() {
 	err := c.raw.Read(func(uintptr) (done bool) {
 		c.r.notify(c)
@@ -84,7 +84,7 @@ func (c *conn) watch() {
 	}
 }
 
-// examine gives c its share of a round.
+// examine reads from c once, or checks whether c has broken if its reads are paused.
 func (c *conn) examine() {
 	c.r.meter.enter()
 	defer c.r.meter.leave()
@@ -115,8 +115,9 @@ func (c *conn) read() {
 	c.r.notify(c) // more input, a FIN or a reset may have come with the same edge
 }
 
-// setReading stops or resumes the reads of c. examine obeys c.input, so only what
-// arrived during the pause needs a reminder.
+// setReading stops or resumes the reads of c. Stopping needs no action, because examine
+// checks c.input. Resuming queues c, because input that arrived during the pause will
+// not be reported again.
 func (c *conn) setReading(on bool) {
 	if on {
 		c.r.notify(c)

@@ -30,7 +30,7 @@ type reactorDriver struct {
 	woken atomic.Bool // a turn is due
 }
 
-// execute is the doorbell of the loop: any goroutine, at any time.
+// execute asks the loop's goroutine for a turn. Any goroutine, at any time.
 func (r *reactor) execute() error {
 	r.woken.Store(true)
 	r.signal()
@@ -108,7 +108,7 @@ func (r *reactor) finish() {
 	r.srv.fail(fmt.Errorf("%w: loop %d ended", ErrLoopDied, r.loop.ID))
 }
 
-// doom puts c on the list of connections to close. Loop only.
+// queueClose puts c on the list of connections to close. Loop only.
 func (r *reactor) queueClose(c *conn) { r.toClose = append(r.toClose, c) }
 
 // closeSoon has nothing to schedule: every round ends with the closes.

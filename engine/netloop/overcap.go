@@ -12,16 +12,17 @@ import (
 )
 
 const (
-	// requestWait is how long a refused connection has to send its request
-	// head, and requestBytes how much of it is read: more than the longest head
-	// that is served.
+	// requestWait is how long a refused connection has to send its request head. It is
+	// short, because the connection occupies a descriptor meanwhile. requestBytes is
+	// how much of the head is read: more than the longest head that is served.
 	requestWait  = time.Second
 	requestBytes = 144 << 10
 	// layeredWait is requestWait and the time for a handshake.
 	layeredWait = 2 * requestWait
-	// acceptorWait is how long the accept goroutines may wait for request heads
-	// in each second, in total. They wait when no descriptor is left to park a
-	// connection on; new connections queue in the kernel meanwhile.
+	// acceptorWait is how much of each second the accept goroutines together may spend
+	// waiting for the request heads of refused connections. They wait themselves only
+	// when no descriptor is free to keep such a connection open in the background. New
+	// connections queue in the kernel meanwhile.
 	acceptorWait = 500 * time.Millisecond
 )
 
@@ -59,7 +60,8 @@ func (r *refuser) answerInBackground(nc net.Conn) {
 	})
 }
 
-// answerThrough is answerInBackground for top, which is nc behind layers.
+// answerThrough is answerInBackground for a connection with layers, such as TLS. top is
+// nc wrapped in those layers.
 func (r *refuser) answerThrough(nc, top net.Conn) {
 	_ = nc.SetDeadline(time.Now().Add(layeredWait))
 	if input := readHead(top.Read); len(input) > 0 {
@@ -85,8 +87,9 @@ func (r *refuser) answer(fd int, atCap bool) {
 	start := time.Now()
 	input := readHeadUntil(fd, start.Add(r.spend(start, 0)))
 	r.spend(start, time.Since(start))
-	// Without input the client may be an EventSource whose request is on its
-	// way. It retries after a closed connection, but never after a 503.
+	// If no request has arrived, close without a response. The client may be a
+	// browser's EventSource, which reconnects after a closed connection, but gives up
+	// for good after a 503.
 	if len(input) > 0 {
 		sendLast(fd, r.respond(input, atCap))
 	}

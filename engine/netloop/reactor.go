@@ -18,7 +18,7 @@ type reactor struct {
 
 	// Owned by the loop.
 	meter       meter
-	wokenAt     time.Duration // meter.Busy when a read first found the loop rung; else 0
+	wokenAt     time.Duration // meter.Busy when a read first found a turn scheduled; else 0
 	notifying   []*conn       // taken from writable, being handled
 	notifyingAt int
 	toClose     []*conn           // to be closed, each at most once
@@ -38,13 +38,14 @@ const (
 	// drainStride is how many connections are handled between clock checks; a
 	// write costs 7 to 9 us.
 	drainStride = 8
-	// keptList is the capacity above which an emptied list is given back.
+	// keptList is the largest capacity that an emptied list keeps for reuse. A larger
+	// one is freed, so that one burst does not hold memory for good.
 	keptList = 1024
 	// scratchBytes is the size of a loop's buffer for discarded input.
 	scratchBytes = 16 << 10
 )
 
-// run runs one turn after the doorbell has rung. Loop only.
+// run runs one turn after the loop was woken. Loop only.
 func (r *reactor) run() {
 	r.meter.enter()
 	defer r.meter.leave()
@@ -53,10 +54,14 @@ func (r *reactor) run() {
 	r.wokenAt = 0
 }
 
-// turnIsOverdue reports, after a read, whether reads have kept a turn waiting for as long as
-// a turn may take. One poll can report thousands of sockets. With only one turn for each poll,
-// a busy loop would spend its time on taking events, and deliver them ever later. When the two
-// alternate, input waits instead, and gets cheaper, because each read then brings more. Loop only.
+// turnIsOverdue is called after a read. It reports whether a scheduled turn has waited
+// behind reads for as long as a turn may take, in which case the caller runs the turn
+// at once. Loop only.
+//
+// One poll can report thousands of sockets. With only one turn for each poll, a busy
+// loop would spend its time receiving events, and deliver them later and later. When
+// reads and turns alternate, input waits in the kernel instead. That also makes reading
+// cheaper, because each read then returns more.
 func (r *reactor) turnIsOverdue() bool {
 	if !r.loop.TurnScheduled() {
 		return false
@@ -72,7 +77,7 @@ func (r *reactor) turn() {
 	r.loop.Turn()
 }
 
-// wake notes that c is writable. Any goroutine.
+// noteWritable notes that c is writable. Any goroutine.
 func (r *reactor) noteWritable(c *conn) {
 	r.mu.Lock()
 	r.writable = append(r.writable, c)

@@ -21,12 +21,14 @@ const (
 	// after our FIN. Closing it at once would send a RST, which may overtake
 	// what the peer has not read yet (RFC 9112, 9.6).
 	lingerTime = time.Second
-	// lingerBytes bounds the input discarded meanwhile.
+	// lingerBytes bounds the input that is discarded during lingerTime, so that a fast
+	// sender cannot keep a goroutine busy.
 	lingerBytes = 1 << 20
-	// arrivedBytes bounds the input discarded without waiting.
+	// arrivedBytes bounds the input that is discarded at once before a close, since
+	// that blocks an event loop or an accept goroutine.
 	arrivedBytes = 256 << 10
-	// refuseBurst bounds the connections refused over the spare descriptor
-	// before the next wait.
+	// refuseBurst is how many connections are accepted and refused using the spare
+	// descriptor before the accept goroutine backs off again.
 	refuseBurst = 64
 )
 
@@ -46,9 +48,10 @@ func withDescriptor(nc net.Conn, f func(fd int)) {
 	}
 }
 
-// lingerers are sockets whose connection is over but whose peer still sends.
-// At most cap(slots) linger, each for lingerTime and lingerBytes at most; more
-// are closed at once.
+// lingerers keeps sockets open for a short time after their connection has ended, and
+// discards what the peer still sends, so that the close does not become a reset. At
+// most cap(slots) sockets linger, each for at most lingerTime and lingerBytes. Any
+// further socket is closed at once.
 type lingerers struct {
 	slots   chan struct{}
 	wait    sync.WaitGroup
@@ -87,8 +90,9 @@ func (l *lingerers) refuse(nc net.Conn, d *listenerGroup) {
 	l.linger(nc, nil)
 }
 
-// refuseLayered is refuse for a door with layers. Those need a goroutine, so
-// without a slot nc is just closed, which clients retry.
+// refuseLayered is refuse for a listener group with layers, such as TLS. The handshake
+// needs a goroutine, so if no slot is free, nc is closed without an answer, and the
+// client retries.
 func (l *lingerers) refuseLayered(nc net.Conn, d *listenerGroup) {
 	if !l.take() {
 		_ = nc.Close()
@@ -158,7 +162,7 @@ func (l *lingerers) stop() {
 	l.wait.Wait()
 }
 
-// settle prepares an orderly close: input that nobody will read is discarded,
+// prepareClose prepares an orderly close: input that nobody will read is discarded,
 // since closing with unread input sends a RST and drops what the kernel has yet
 // to send (RFC 1122, 4.2.2.13). When the peer is still sending, the socket
 // lingers. Loop only, before the reactor closes the descriptor.

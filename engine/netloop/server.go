@@ -144,7 +144,7 @@ func (s *Server) Listen() error {
 
 // Addrs returns the bound addresses in the order of Config.Addrs, ports
 // resolved; "localhost" gives one or two, the IPv4 one first. Those of
-// Config.Listeners follow, and then those of each door. Empty before Listen.
+// Config.Listeners follow, and then those of each group. Empty before Listen.
 func (s *Server) Addrs() []net.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -116,7 +116,7 @@ func TestStopClosesAll(t *testing.T) {
 	for _, p := range ps {
 		wantErr(t, "OnClose", recv(t, "OnClose", p.closed), ErrStopped)
 	}
-	for _, l := range s.Loops() { // rung after the end: harmless (NETLOOP-4)
+	for _, l := range s.Loops() { // woken after the end: harmless (NETLOOP-4)
 		l.Wake()
 	}
 }

@@ -28,7 +28,7 @@ func TestSlowInputYieldsAfterEachRead(t *testing.T) {
 			}
 		}
 	}))
-	onLoop(t, s.Loops()[0], func() {}) // the ring at the start is over
+	onLoop(t, s.Loops()[0], func() {}) // the wake at the start is over
 	send(t, s.dial(t), strings.Repeat("a", total))
 	if n := recv(t, "all input", done); n > 2*readBytes {
 		t.Errorf("%d bytes were handled between two turns", n)

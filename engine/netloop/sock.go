@@ -19,9 +19,10 @@ func readSocket(fd int, p []byte) (int, error) {
 	return max(n, 0), err
 }
 
-// hungUp reports whether a connection has ended in both directions. It leaves the
-// socket's input and error in place. The poll(2) of macOS reports nothing unasked,
-// and takes a half-close for a hang-up when asked, so the peer's address decides.
+// hungUp reports whether a connection has ended in both directions, without consuming
+// its input or its error. It first asks for the peer's address, because poll(2) on
+// macOS cannot tell: it reports a hang-up only if events are requested, and then
+// reports a half-close as a hang-up too.
 func hungUp(fd int) bool {
 	if _, err := unix.Getpeername(fd); err == unix.ENOTCONN || err == unix.EINVAL {
 		return true

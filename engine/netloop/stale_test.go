@@ -54,7 +54,7 @@ func TestNoStaleEvents(t *testing.T) {
 	}
 	send(t, first, "b")
 	recv(t, "input", in)
-	// While the loop is held: the doorbell rings, then input comes for all.
+	// While the loop is held: it is woken, then input comes for all.
 	_ = wakeSocket.l.Post(func() {
 		for _, p := range closePending {
 			p.Close()

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// awakeGap is the longest pause between two events that counts as work. The
-// reactor polls and reads in these pauses, where we cannot time it.
+// awakeGap is the longest gap between two of the reactor's callbacks that still counts
+// as busy time. The reactor polls and reads in such gaps, where we cannot time it. A
+// longer gap is assumed to be sleep.
 const awakeGap = 15 * time.Microsecond
 
 var meterOrigin = time.Now()

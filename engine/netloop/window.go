@@ -7,37 +7,45 @@ import (
 	"github.com/sluice-relay/sluice/engine/share"
 )
 
-// A socket's send buffer holds two things: the window, which is sent and not yet
-// acknowledged, and what is unsent. The window must grow with the distance, since a
-// reader gets one window in each round trip. What is unsent only delays urgent frames.
-// SO_SNDBUF bounds their sum, so with Config.TuneWindows a stream leaves that to the
-// kernel and bounds the unsent part alone.
+// A socket's send buffer holds two things: the window, which is the bytes sent and not
+// yet acknowledged, and the bytes not yet sent. The window must grow with the
+// round-trip time, since a reader receives at most one window in each round trip.
+// Unsent bytes only delay urgent frames. SO_SNDBUF bounds the sum of both. So with
+// Config.TuneWindows, a stream lets the kernel size the buffer, and bounds only the
+// unsent bytes (TCP_NOTSENT_LOWAT).
 //
-// A reader that stops reading then holds little. One whose packets vanish keeps its whole
-// window, up to 4 MiB, and the kernel has no limit for a group of sockets. So with
-// Config.Windows, each stream counts what it writes against a credit, and asks the kernel
-// what it holds whenever that is spent:
+// A reader that stops reading then holds little kernel memory. But a reader whose
+// packets are lost keeps its whole window, up to 4 MiB, and the kernel cannot limit a
+// group of sockets. So Config.Windows provides a budget. To save system calls, each
+// stream has a credit: the bytes that it may write before it must ask the kernel how
+// much memory the socket holds. The answer decides what is charged to the budget:
 //
 //	less than a fixed buffer   nothing is charged; nearly all streams stay here
 //	more                       the excess and one more step are charged to the holder
 //	more, and no budget        the stream gets the fixed buffer until there is room again
 
 const (
-	// maxUnsentBytes is about a second of a link of 0.5 Mbit/s. The kernel reports room
-	// when half of it is left, which lasts 2.6 ms at 100 Mbit/s.
+	// maxUnsentBytes bounds the unsent bytes in the kernel. A link of 0.5 Mbit/s sends
+	// that much in about a second, which is how long an urgent frame waits there. The
+	// kernel reports writability when half is left, which still gives the loop 2.6 ms
+	// to refill it at 100 Mbit/s.
 	maxUnsentBytes = 64 << 10
-	// windowStepBytes is how far a charge runs ahead of its window.
+	// windowStepBytes is how much is charged beyond a window's current size, so that
+	// the window can grow for a while without another system call.
 	windowStepBytes = 256 << 10
-	// minPieceBytes is how far a write may exceed the credit. The kernel exceeds a
-	// fixed buffer by as much.
+	// minPieceBytes is how much one write may pass to the kernel even if less credit is
+	// left. The kernel overshoots a fixed buffer by the same amount.
 	minPieceBytes = 64 << 10
-	// windowCheck is how often a window that has shrunk gives its charge back.
+	// windowCheck is how often a charged window is measured again, so that an idle
+	// stream returns its charge to the budget.
 	windowCheck = time.Second
-	// orphanTime is how long a closed socket may keep a large window for a silent peer.
+	// orphanTime is how long the kernel may keep a closed socket's large window for a
+	// silent peer. The kernel's default would hold that memory for many minutes.
 	orphanTime = 30 * time.Second
 )
 
-// Values of conn.creditKiB that are no credit.
+// Special values of conn.creditKiB: the connection has no budget to observe, or it must
+// measure its window before the next write.
 const (
 	unmetered   = 0
 	creditSpent = -1
@@ -92,11 +100,13 @@ func (c *conn) setCredit(bytes int) {
 	c.creditKiB = int16(min(bytes, maxSendBuffer) >> 10)
 }
 
-// excessBytes returns how much more the kernel holds than a fixed buffer would, which is
-// twice its nominal size. It is negative for most streams.
+// excessBytes returns the socket's send memory minus what a fixed buffer could hold.
+// The kernel doubles SO_SNDBUF, so that is twice SendBufferBytes. The result is
+// negative for most streams.
 func (c *conn) excessBytes() int { return sendMemory(c.fd) - 2*c.r.srv.cfg.SendBufferBytes }
 
-// reviewWindow fits the charge to what the kernel holds, and renews the credit.
+// reviewWindow measures the socket's send memory, adjusts the charge to the budget
+// accordingly, and sets how much may be written before the next measurement.
 func (c *conn) reviewWindow() {
 	excess := c.excessBytes()
 	w := c.r.windows[c]
@@ -182,9 +192,10 @@ func (c *conn) forgetWindow(w *window) {
 	delete(c.r.windows, c)
 }
 
-// closeWindow ends the charge of a connection that is about to be closed. After an orderly
-// close the kernel goes on sending, and cannot be asked any more. So what it holds then stays
-// charged for as long as it waits for a silent peer.
+// closeWindow releases the memory charge of a connection that is about to be closed.
+// After an orderly close the kernel keeps sending, but the socket can no longer be
+// measured. So the memory that it holds now stays charged for orphanTime, which is how
+// long the kernel is told to wait for a silent peer.
 func (c *conn) closeWindow() {
 	w := c.r.windows[c]
 	if w == nil {

@@ -3,7 +3,7 @@ package postings
 import "slices"
 
 const (
-	// MaxEvents is the most events that a block may have.
+	// MaxEvents is the most events that a block may have: offsets are 16 bits.
 	MaxEvents = 1 << 16
 	// MaxKeys is the most keys that are kept for one event, which bounds a List's
 	// size and the time to build it. An ordinary event has 15 to 40.
@@ -43,8 +43,8 @@ func (b *Builder) Reset() {
 }
 
 // Add records the keys of the event at offset. Offsets must ascend and be below
-// MaxEvents; they may leave holes. keys is borrowed until return. An event with
-// more than MaxKeys counts as unkeyed.
+// MaxEvents; they may leave holes. keys is borrowed until return. An event with more
+// than MaxKeys is added as by AddUnkeyed.
 func (b *Builder) Add(offset int, keys []uint64) {
 	if len(keys) > MaxKeys {
 		b.AddUnkeyed(offset)
@@ -63,7 +63,7 @@ func (b *Builder) Add(offset int, keys []uint64) {
 	}
 }
 
-// AddUnkeyed is Add for something that every reader must look at.
+// AddUnkeyed adds an event whose keys are unknown. It is a candidate for every filter.
 func (b *Builder) AddUnkeyed(offset int) {
 	b.unkeyed = append(b.unkeyed, b.advance(offset))
 }
@@ -86,8 +86,9 @@ func (b *Builder) Build() *List {
 		unkeyed: append([]uint16(nil), b.unkeyed...),
 		events:  b.events,
 	}
-	// This is a counting sort. Each key's run is filled from its end, which leaves
-	// its index at the start.
+	// Group the offsets by key with a counting sort. starts[n] first points to the end
+	// of key n's range. The range is filled backwards, which leaves starts[n] pointing
+	// to its beginning.
 	var end uint32
 	for n, t := range b.tallies {
 		end += t.count

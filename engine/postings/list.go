@@ -51,8 +51,10 @@ func (l *List) Select(dst []uint16, candidates [][]uint64, from int) (offsets []
 	return dst, true
 }
 
-// rarest returns the set with the fewest postings. It begins with the shortest,
-// and ignores a set whose lookups would cost more than they could save.
+// rarest returns the set of keys that selects the fewest events. It counts the set with
+// the fewest keys first, and skips any set whose lookups would cost more than testing
+// the events found so far. ok is false if even the first set costs more than testing
+// every event.
 func (l *List) rarest(sets [][]uint64) (keys []uint64, ok bool) {
 	shortest := 0
 	for i := range sets {

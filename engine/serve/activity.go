@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// A ping waits behind the output that precedes it, and its pong behind the peer's input.
-// On a slow link either can take longer than a protocol allows for the pong. This file
-// tells such a peer from a dead one.
+// A ping waits behind the output that precedes it, and the pong behind the data that
+// the peer is sending. On a slow link either wait can exceed a protocol's timeout for
+// the pong. This file distinguishes such a slow peer from a dead one.
 
-// Progress returns a number that changes whenever the peer takes bytes. TakenBytes alone
-// does not tell: the kernel takes output in large steps, seconds apart on a slow link. It
-// asks the kernel.
+// Progress returns a number that changes whenever the peer receives bytes. TakenBytes
+// alone would not show that, because the kernel accepts output in large steps, seconds
+// apart on a slow link. It makes a system call.
 func (p *Peer) Progress() int64 { return p.c.progress() }
 
 func (c *Conn) progress() int64 { return c.takenBytes() + c.receivedBytes() }
@@ -26,11 +26,13 @@ type backlogSample struct {
 	pending  uint32 // bytes beyond received, in the kernel or in the relay
 }
 
-// sampleBacklog compares the output with the previous sample. A peer that has taken some of
-// the bytes that were pending then, but not all, is alive and cannot have seen a ping that
-// was sent since. It counts as heard at the time of that sample, so a peer that has died in
-// between gains nothing. One that has taken everything must answer for itself: the kernel
-// of a hung process acknowledges bytes too.
+// sampleBacklog compares the socket's output with the previous sample, to find out
+// whether the peer is alive. A peer that has acknowledged some but not all of the bytes
+// that were pending then is alive, and cannot yet have seen a ping that was sent since.
+// It counts as heard at the time of the previous sample, so a peer that has died in
+// between gains no time. A peer that has acknowledged everything does not count as
+// heard and must send a pong, because the kernel of a hung process acknowledges bytes
+// too.
 func (c *Conn) sampleBacklog() {
 	s := c.socket
 	now := c.w.instantAt(c.w.loop.Now())
@@ -47,10 +49,11 @@ func (c *Conn) sampleBacklog() {
 	s.backlog = backlogSample{at: now, received: uint32(received), pending: uint32(pending)}
 }
 
-// LastHeard returns when the peer was last known to be alive, rounded up to loop.WheelTick.
-// That is when input last arrived, including held input, or when it was working through a
-// backlog of output, as far as successive calls can tell. So call it before each ping. A peer
-// counts as heard while reading is paused. It asks the kernel. WebSocket only.
+// LastHeard returns when the peer was last known to be alive, rounded up to
+// loop.WheelTick. That is when input last arrived, including input that is not yet
+// handled, or when the peer was still reading a backlog of output. The latter is found
+// by comparing successive calls, so call it before each ping. While the relay has
+// paused reading, it returns the current time. It makes a system call. WebSocket only.
 func (p *Peer) LastHeard() time.Time {
 	c := p.c
 	if c.paused() {
@@ -60,9 +63,10 @@ func (p *Peer) LastHeard() time.Time {
 	return c.w.timeOf(c.socket.heardAt)
 }
 
-// WasBusy reports whether a transfer since the last call may have delayed a pong. The peer
-// was then working through a backlog of output, or sending at least as fast as a body must
-// arrive. since is the time between the calls. It asks the kernel. WebSocket only.
+// WasBusy reports whether a transfer since the last call may have delayed a pong: the
+// peer was reading a backlog of output, or was sending at least BodyWindowBytes per
+// BodyWindow. since is the time between the calls. It makes a system call. WebSocket
+// only.
 func (p *Peer) WasBusy(since time.Duration) bool {
 	p.c.sampleBacklog()
 	s := p.c.socket

@@ -7,8 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 )
 
-// Gate decides how many connections a client address may have. Its methods are
-// called on the loops and must not block.
+// AddressLimiter decides how many connections a client address may have. Its methods
+// are called on the loops and must not block.
 type AddressLimiter interface {
 	// Acquire counts a connection of addr and reports whether it may be served.
 	Acquire(addr netip.Addr) bool
@@ -21,8 +21,8 @@ type AddressLimiter interface {
 	Client(peer netip.Addr, forwarded [][]byte) (addr netip.Addr, ok bool)
 }
 
-// overCapWait is how long a connection that the Gate refuses has to send its
-// request head.
+// overCapWait is how long a connection over its address's limit has to send its request
+// head. It is short, because the connection occupies a descriptor meanwhile.
 const overCapWait = time.Second
 
 func (w *Worker) addressLimitReason() string {
@@ -33,9 +33,10 @@ func (w *Worker) addressLimitReason() string {
 	return tooMany + ": " + w.cfg.GateLimit
 }
 
-// admit counts a new connection. One from a trusted proxy is counted with its
-// first request. So is one over the cap, because the refusal depends on the
-// request.
+// admit counts a new connection against its address's limit. Two cases wait for the
+// first request: a connection from a trusted proxy, whose client only the request
+// names, and a connection over the limit, because the form of the refusal depends on
+// the request.
 func (c *Conn) admit() {
 	g := c.w.cfg.Gate
 	peer := c.tr.RemoteAddr().Addr()
@@ -99,7 +100,7 @@ func (c *Conn) count(addr netip.Addr) {
 // peerItself stands for the transport's address in Conn.client.
 var peerItself = new(netip.Addr)
 
-// releaseClient releases the connection's slot in the Gate.
+// releaseClient releases the connection's place in its address's limit.
 func (c *Conn) releaseClient() {
 	if addr := c.countedAs(); addr.IsValid() {
 		c.w.cfg.Gate.Release(addr)
@@ -107,7 +108,7 @@ func (c *Conn) releaseClient() {
 	c.client = nil
 }
 
-// countedAs returns the address that the Gate counted, or the zero value.
+// countedAs returns the address that the AddressLimiter counted, or the zero value.
 func (c *Conn) countedAs() netip.Addr {
 	if c.client == nil {
 		return netip.Addr{}

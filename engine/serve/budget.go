@@ -10,8 +10,9 @@ import (
 // of all connections (R46). Any goroutine.
 type Budget = share.Budget
 
-// NewBudget returns a budget of limit bytes. It is undivided: to share it among
-// the holders that handlers name, replace its field Undivided before serving.
+// NewBudget returns a budget of limit bytes, all of which a single holder (tenant) may
+// use. To limit each holder to a fair share, replace its field Undivided before
+// serving.
 func NewBudget(limit int64) *Budget {
 	b := share.NewBudget(limit)
 	b.Undivided = func() bool { return true }
@@ -49,9 +50,10 @@ func (w *Worker) BudgetReason() string {
 	return fmt.Sprintf("pending input is larger than %d bytes in total or %d per WebSocket (fixed limit)", limit, limit/socketShare)
 }
 
-// ChargeTo makes all input of the request count for a holder, and returns its
-// account. Call it inside Handler.Serve, before ReadBody or Park. What TakeBudget
-// reserves from then on is returned to that account, not with Worker.GiveBudget.
+// ChargeTo charges all memory for the request's input to a holder (tenant), and returns
+// the holder's account. Call it inside Handler.Serve, before ReadBody or Park. Bytes
+// that TakeBudget reserves afterwards must be returned to that account, not with
+// Worker.GiveBudget.
 func (x *Exchange) ChargeTo(holder string) *share.Account {
 	x.charged = x.conn.w.cfg.Budget.Account(holder)
 	return x.charged
@@ -85,8 +87,8 @@ func (x *Exchange) holder() string {
 	return x.charged.Holder()
 }
 
-// account returns the account for input that starts to wait now. It is kept with
-// that input, so that an idle connection needs no memory for it.
+// account returns the account to charge for input that is about to be buffered. The
+// caller stores it with that input, so that an idle connection needs no field for it.
 func (c *Conn) account() *share.Account {
 	if c.x != nil {
 		return c.x.account()

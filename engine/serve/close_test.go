@@ -28,7 +28,7 @@ func TestPeerCloses(t *testing.T) {
 	}
 }
 
-// TestPeerClosesWithUnsentOutput: what is owed is dropped but for the frame that is
+// TestPeerClosesWithUnsentOutput: what is unsent is dropped but for the frame that is
 // partly written.
 func TestPeerClosesWithUnsentOutput(t *testing.T) {
 	a := &app{}
@@ -92,14 +92,14 @@ func TestProtocolErrors(t *testing.T) {
 	}
 }
 
-// TestCloseSocket: a Close goes out behind what is owed, messages are no longer
+// TestCloseSocket: a Close goes out behind what is unsent, messages are no longer
 // handed over, and the peer's Close ends the connection.
 func TestCloseSocket(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s, p := openSocket(r, a)
 	s.room = 0
-	p.peer.Send(serverText("owed"))
+	p.peer.Send(serverText("unsent"))
 	p.peer.CloseSocket(1001, "bye", CloseTimeout)
 	p.peer.CloseSocket(1002, "twice", CloseTimeout)
 	p.peer.Send(serverText("late"))
@@ -107,7 +107,7 @@ func TestCloseSocket(t *testing.T) {
 		t.Errorf("the handler was told %q", got)
 	}
 	s.takeAll()
-	s.wantFrames("text:owed|close:1001 bye")
+	s.wantFrames("text:unsent|close:1001 bye")
 	s.send(textFrame("crossing") + pingFrame("p"))
 	s.wantState("open")
 	s.send(closeFrame(1001))

@@ -2,7 +2,8 @@ package serve
 
 import "github.com/sluice-relay/sluice/engine/loop"
 
-// coalesceBytes bounds what a coalescer holds.
+// coalesceBytes bounds what a coalescer holds. At this size, the cost of a write is
+// already small compared with that of producing its bytes.
 const coalesceBytes = 32 << 10
 
 // coalescer joins the answers to the messages or requests of one read into one

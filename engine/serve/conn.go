@@ -40,18 +40,18 @@ type Conn struct {
 	held      *heldInput
 	peer      *Peer
 	socket    *socket
-	sending   *progress // of the output; nil when nothing is owed
+	sending   *progress // of the output; nil when nothing is unsent
 
 	timer loop.Timer
 	due   [dueKinds]instant // 0 for none
 
-	client *netip.Addr // the address the Gate counted: nil, peerItself or a forwarded one
+	client *netip.Addr // the address the AddressLimiter counted: nil, peerItself or a forwarded one
 	prev   *Conn
 	next   *Conn
 }
 
-// connSink adapts a Conn to fanout.Sink. It starts stall detection after any
-// short write, including those that a fan-out pass makes directly (R424).
+// connSink adapts a Conn to fanout.Sink. It starts stall detection after any short
+// write, including those that package fanout makes directly (R424).
 type connSink Conn
 
 // Write implements fanout.Sink.
@@ -171,7 +171,7 @@ func (c *Conn) afterWrite() {
 	}
 }
 
-// owed returns the bytes accepted for the peer and not taken by the kernel.
+// unsentBytes returns the bytes accepted for the peer and not taken by the kernel.
 func (c *Conn) unsentBytes() int64 {
 	if c.peer != nil {
 		return c.peer.member.QueuedBytes() + c.coalescedBytes()
@@ -217,7 +217,7 @@ func (c *Conn) gone() {
 	c.dropProgress()
 }
 
-// closeAfterFlush closes once the peer has what it is owed.
+// closeAfterFlush closes the connection once all unsent output is written.
 func (c *Conn) closeAfterFlush() {
 	if c.phase >= phaseFlush {
 		return

@@ -63,7 +63,7 @@ func TestControlOwnClose(t *testing.T) {
 }
 
 // What the handler says to a fault goes out before the Close, behind the rest of
-// a frame that is partly written; what else is owed is dropped.
+// a frame that is partly written; what else is unsent is dropped.
 func TestControlFault(t *testing.T) {
 	for _, c := range []struct{ name, in, want, told string }{
 		{"binary fragment", frame(wsframe.OpBinary, false, "x"), "text:why|close:1002", "fault message is fragmented|close"},

@@ -22,8 +22,9 @@ const (
 	dueKinds
 )
 
-// instant counts loop.WheelTick from 1 at the loop's creation, so the deadlines
-// of all connections share their wake-ups. Four bytes last six years.
+// instant is a compact time: the number of loop.WheelTick since the loop's creation,
+// from 1. Rounding to ticks lets the deadlines of all connections share their wake-ups.
+// Four bytes last six years.
 type instant uint32
 
 // noInstant is later than all others.
@@ -125,10 +126,10 @@ func (c *Conn) endIdle() {
 	}
 }
 
-// onCloseTimeout ends a connection that did not close in time. An HTTP response
-// is not cut while its reader makes progress. Except during shutdown, a lent
-// body is left to checkStall: on a slow link the kernel accepts it in rare,
-// large steps.
+// onCloseTimeout ends a connection that did not close in time. An HTTP connection gets
+// more time while its client keeps reading the response. Except during shutdown, one
+// that is sending a body from Exchange.Lend is left to checkStall and its longer
+// timeout, because on a slow link the kernel accepts such a body in rare, large steps.
 func (c *Conn) onCloseTimeout() {
 	if c.phase == phaseFlush && c.socket == nil {
 		c.flush()
@@ -210,7 +211,7 @@ func (c *Conn) watchStall() {
 // for StallTimeout. One that makes any progress is kept (R424).
 func (c *Conn) checkStall() {
 	if c.unsentBytes() == 0 {
-		c.afterWrite() // a pass has sent the rest
+		c.afterWrite() // fanout has sent the rest
 		return
 	}
 	c.setDeadline(dueStall, c.retryInterval()) // also marks the output as watched

@@ -101,7 +101,7 @@ func TestFirstAndIdle(t *testing.T) {
 	r.pass(2 * tick)
 	used.wantState("closed")
 	replay.wantState("open")
-	waiting.wantState("open") // its answer is owed by the relay
+	waiting.wantState("open") // the relay has yet to answer
 	r.pass(seconds(31))
 	replay.wantState("closed")
 	if got := timedOut(r); got != 4 {

@@ -5,9 +5,19 @@
 //
 // It knows no protocol and no route, opens no socket, runs nothing in parallel
 // with the loop and keeps no body: octets are handed on as they arrive or, for
-// gzip, as they are inflated. Events are owed by fanout.Output and not copied
-// per connection. What all routes share is done here: HEAD, content codings, the
-// fields of a 426, and the connection's own refusals.
+// gzip, as they are inflated. Unsent events wait in fanout.Output, and are not
+// copied per connection. What all routes share is done here: HEAD, content
+// codings, the fields of a 426, and the connection's own refusals.
+//
+// A Worker serves the connections of one event loop. An Exchange is one request
+// with its response. A Peer is a connection that has become a stream or WebSocket:
+//
+//	socket --> Conn --request--> Handler.Serve --> Exchange.Respond
+//	             |                     | Exchange.Stream or Upgrade
+//	             |                     v
+//	             +--message--> the Peer's handler --> Peer.Subscribe
+//	                                                        |
+//	socket <-- fanout.Output <-- events from the log <------+
 //
 // The phases of a connection:
 //
@@ -67,7 +77,7 @@
 //     Check Peer.Gone after each.
 //   - Peer.CloseSocket ends the peer and its callbacks at once, and then awaits
 //     the handshake. After Peer.CloseAndListen, OnText may follow OnClose.
-//   - A Close frame drops whatever the peer is still owed.
+//   - A Close frame drops whatever is still unsent to the peer.
 //   - A connection over a cap is refused only after its request head, because
 //     an EventSource retries only after a 200.
 //

@@ -70,7 +70,7 @@ func TestUpgradeWith(t *testing.T) {
 	}
 }
 
-// A peer that is ended with EndStream gets what it is owed and a FIN, and no
+// A peer that is ended with EndStream gets its unsent output and a FIN, and no
 // Close frame.
 func TestEndStreamOfSocket(t *testing.T) {
 	for _, unsent := range []bool{false, true} {
@@ -100,7 +100,7 @@ func TestEndStreamOfSocket(t *testing.T) {
 	}
 }
 
-// What is owed at the end and not taken does not keep the connection.
+// What is unsent at the end and not taken does not keep the connection.
 func TestEndStreamTimesOut(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
@@ -114,7 +114,7 @@ func TestEndStreamTimesOut(t *testing.T) {
 	s.wantState("reset")
 }
 
-// SendFrames accepts what it writes and one frame that is owed, and a peer that
+// SendFrames accepts what it writes and one frame that is unsent, and a peer that
 // is gone takes everything.
 func TestPeerSendFrames(t *testing.T) {
 	a := &app{}
@@ -128,11 +128,11 @@ func TestPeerSendFrames(t *testing.T) {
 	s.wantFrames("text:one|text:two|text:three")
 	s.room = len(frames[0]) + 1
 	if n := p.peer.SendFrames(batch, frames); n != 2 || p.peer.QueuedBytes() != int64(len(frames[1])-1) {
-		t.Errorf("%d were accepted and %d bytes are owed", n, p.peer.QueuedBytes())
+		t.Errorf("%d were accepted and %d bytes are unsent", n, p.peer.QueuedBytes())
 	}
 	p.peer.NotifyDrained()
 	if n := p.peer.SendFrames(batch, frames); n != 0 {
-		t.Errorf("%d were accepted while bytes are owed", n)
+		t.Errorf("%d were accepted while bytes are unsent", n)
 	}
 	s.send(pingFrame("x"))
 	if n := p.count("drained"); n != 0 {
@@ -166,7 +166,7 @@ func TestStallTimeout(t *testing.T) {
 		s.room = 0
 		frame := serverText("x")
 		p.peer.SendFrames(frame, [][]byte{frame})
-		p.peer.SetStallTimeout(timeout) // owed already: an earlier look
+		p.peer.SetStallTimeout(timeout) // unsent already: an earlier look
 		r.pass(timeout - 2*tick)
 		if p.count("stalled") != 0 {
 			t.Errorf("%v: given up too early", timeout)

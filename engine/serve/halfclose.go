@@ -17,9 +17,9 @@ type LongPoll interface {
 	EndWait()
 }
 
-// OnInputEnd implements loop.HalfCloseHandler: the connection stays open until
-// its input is answered (R732). A timer checks for that, so that the paths that
-// write, such as a fan-out pass, need not.
+// OnInputEnd implements loop.HalfCloseHandler: the connection stays open until its
+// input is answered (R732). A timer polls for that, so that the code which writes, such
+// as the delivery of events, needs no check of its own.
 func (c *Conn) OnInputEnd() (keepOpen bool) {
 	c.endLongPoll()
 	if !c.answering() {

@@ -190,7 +190,7 @@ func (r *rig) run() {
 	}
 }
 
-// await turns the loop until cond holds; other goroutines ring it.
+// await turns the loop until cond holds; other goroutines wake it.
 func (r *rig) await(what string, cond func() bool) {
 	r.t.Helper()
 	limit := time.After(patience)

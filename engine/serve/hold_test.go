@@ -90,7 +90,7 @@ func TestHeldAgain(t *testing.T) {
 }
 
 // TestSlowReaderOfAnswers: a peer that takes ten octets at a time gets all
-// answers in order, and no more than maxUnsentAnswer and one answer are ever owed.
+// answers in order, and no more than maxUnsentAnswer and one answer are ever unsent.
 func TestSlowReaderOfAnswers(t *testing.T) {
 	a := &app{}
 	text := strings.Repeat("t", 16<<10)
@@ -105,7 +105,7 @@ func TestSlowReaderOfAnswers(t *testing.T) {
 	for len(s.out) < 20*len(text) && s.want {
 		s.take(10)
 		if unsent := s.conn().unsentBytes(); unsent > maxUnsentAnswer+int64(len(text))+200 {
-			t.Fatalf("%d bytes are owed", unsent)
+			t.Fatalf("%d bytes are unsent", unsent)
 		}
 	}
 	for s.want {

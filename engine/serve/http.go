@@ -102,10 +102,10 @@ func (c *Conn) watchInput() {
 // begin starts an exchange for a request whose head is complete, and hands it to the
 // handler.
 //
-// The connection itself may have to refuse the request later, for example because its body
-// is too slow. Such a refusal must have the form that the path's surface uses, or a web
-// page or an exporter could not read it. So that form is looked up here, before any handler
-// runs.
+// The connection itself may have to refuse the request later, for example because its
+// body is too slow. Such a refusal must have the format of the API that the path
+// belongs to, or a web page or an exporter could not read it. So that format is looked
+// up here, before any handler runs.
 func (c *Conn) begin(h *http1.Head) {
 	c.w.stats.Requests++
 	c.clearDeadline(dueIdle)

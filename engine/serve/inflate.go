@@ -13,12 +13,13 @@ import (
 
 const (
 	// One step of the decoder reads at most inflateInBytes and writes at most
-	// inflateOutBytes.
+	// inflateOutBytes, so that no step overshoots inflateShare by much.
 	inflateInBytes  = 4 << 10
 	inflateOutBytes = 32 << 10
-	// inflateShare is the work after which a body lets the loop serve others. A
-	// byte of output counts 1. A byte of input counts inflateInCost: it may
-	// describe Huffman tables that produce nothing.
+	// inflateShare is how much decompression work a request body may cause before the
+	// loop serves other connections. A byte of output counts 1. A byte of input counts
+	// inflateInCost, because input may describe Huffman tables, which take time and
+	// produce no output.
 	inflateShare  = 128 << 10
 	inflateInCost = 16
 	// decoderBytes is what a decoder takes from the budget: its window, tables,

@@ -87,7 +87,7 @@ func TestLend(t *testing.T) {
 }
 
 // TestLendComesBackInTurn: a body comes back when it is taken, also where
-// something is owed behind it all the time.
+// something is unsent behind it all the time.
 func TestLendComesBackInTurn(t *testing.T) {
 	a := &lender{body: bytes.Repeat([]byte("l"), 300<<10)}
 	r := newRig(t, a)
@@ -98,7 +98,7 @@ func TestLendComesBackInTurn(t *testing.T) {
 	for a.lent < requests {
 		s.take(50 << 10)
 		if n := a.lent - a.released; n > 2 { // the next one begins before the last is out
-			t.Fatalf("%d of %d bodies are not back, %d bytes are owed", n, a.lent, s.conn().unsentBytes())
+			t.Fatalf("%d of %d bodies are not back, %d bytes are unsent", n, a.lent, s.conn().unsentBytes())
 		}
 	}
 	s.takeAll()
@@ -118,7 +118,7 @@ func TestLendComesBackInTurn(t *testing.T) {
 	}
 	live.take(50 << 10)
 	if a.released != 1 {
-		t.Errorf("%d bodies came back behind which a stream is owed", a.released)
+		t.Errorf("%d bodies came back behind which a stream is unsent", a.released)
 	}
 }
 

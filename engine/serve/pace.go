@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// openingsPerTurn is about as many consumers as a loop can greet and send a
-	// short replay within one turn.
+	// openingsPerTurn is how many new streams a loop opens in one turn. It is about as
+	// many as the loop can answer and send a short replay to within a turn's time.
 	openingsPerTurn = 16
 	// maxOpenings bounds the queue, which may hold requests of closed connections.
 	// Further requests are served at once.
 	maxOpenings = 1 << 14
-	// openingsInterval is the least time between admissions while accepting is behind.
-	// Accepting comes first, because no request can pass another in the kernel's
-	// queue.
+	// openingsInterval is the least time between two batches of openings while many
+	// connections wait to be accepted. Accepting gets the processor first, because an
+	// urgent request cannot overtake others while it is in the kernel's accept queue.
 	openingsInterval = 20 * time.Millisecond
 )
 
@@ -40,12 +40,13 @@ type opening struct {
 	next Handler
 }
 
-// Pace lets next serve a request for a stream or WebSocket: at once, or, if many
-// arrive together, in a later turn and in order of arrival. Other requests then
-// pass the herd, and its first consumers catch up before the last are greeted.
+// Pace passes a request for a stream or WebSocket to next. Normally that happens at
+// once. If many arrive together, as in a mass reconnect, they are queued and served
+// over later turns, in order of arrival. Other requests can then overtake them, and the
+// first consumers catch up before the last are admitted.
 //
-// It is called inside Handler.Serve in place of any other method. next must not
-// call Park or Pace.
+// Call it inside Handler.Serve, in place of any other method. next must not call Park
+// or Pace.
 func (x *Exchange) Pace(next Handler) {
 	w := x.conn.w
 	o := x.openings()
@@ -57,9 +58,10 @@ func (x *Exchange) Pace(next Handler) {
 	o.add(w.loop, opening{x, next})
 }
 
-// ParkAndPace is Park for a request for a stream or WebSocket. Once resumed, it queues as
-// with Pace. After Park alone, a busy loop would greet one consumer in each turn, and large
-// bodies would wait behind the whole herd.
+// ParkAndPace is like Park, for a request for a stream or WebSocket. Once resumed, the
+// request joins the queue of Pace. With Park alone, a busy loop would open only one
+// stream in each turn, and large request bodies, which share Park's queue, would wait
+// behind all the reconnecting consumers.
 func (x *Exchange) ParkAndPace(next Handler, bodies *Budget) (resume func()) {
 	w := x.conn.w
 	resumeUnpaced := x.Park(next, bodies)

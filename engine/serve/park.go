@@ -7,7 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/engine/share"
 )
 
-// parkedPiece is how much of a parked body its handler gets in one turn.
+// parkedPiece is how much of a parked request's buffered body its handler gets in one
+// turn, so that a large body does not block the loop.
 const parkedPiece = 64 << 10
 
 // parked is a request that waits for its handler. What is read of its body
@@ -21,12 +22,13 @@ type parked struct {
 	waits   bool     // for resume
 }
 
-// Park postpones the request until resume is called, and then lets next serve it
-// as if it had just arrived. It is called inside Handler.Serve, in place of any
-// other method; next may park it again. Later requests wait behind it.
+// Park postpones the request until resume is called, and then lets next serve it as if
+// it had just arrived. Call it inside Handler.Serve, in place of any other method; next
+// may park the request again. Later requests on the connection wait behind it.
 //
-// A body that arrives meanwhile is buffered within its holder's share of bodies, or
-// else refused with 503. resume must be called once, on any goroutine.
+// A body that arrives meanwhile is buffered and charged to the budget bodies. If its
+// holder's share is used up, the request is refused with 503. resume must be called
+// once, on any goroutine.
 func (x *Exchange) Park(next Handler, bodies *Budget) (resume func()) {
 	w := x.conn.w
 	if x.parked == nil {
@@ -35,7 +37,7 @@ func (x *Exchange) Park(next Handler, bodies *Budget) (resume func()) {
 	x.kept, x.parked.waits = true, true
 	return func() {
 		w.loop.PostOrLater(func() {
-			w.yield(func() { x.unpark(next) }) // so that a herd cannot delay deliveries
+			w.yield(func() { x.unpark(next) }) // so that many resumed requests cannot delay deliveries
 		})
 	}
 }

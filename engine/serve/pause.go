@@ -21,8 +21,8 @@ func (c *Conn) paused() bool {
 	return p != nil && p.ReadsPaused()
 }
 
-// pace pauses or resumes reading. Call it whenever the result of backedUp may
-// have changed.
+// updateReadPause pauses or resumes reading. Call it whenever the result of backedUp
+// may have changed.
 func (c *Conn) updateReadPause() {
 	p, pause := c.pauser(), c.backedUp()
 	if p == nil || p.ReadsPaused() == pause {

@@ -118,7 +118,7 @@ func (p *Peer) Send(frame []byte) {
 	}
 }
 
-// SendFrames writes a batch of whole frames if nothing is owed; see
+// SendFrames writes a batch of whole frames if nothing is unsent; see
 // fanout.Output.SendFrames. If some are not accepted, call NotifyDrained and
 // continue in OnDrained. A peer that is gone accepts all.
 func (p *Peer) SendFrames(batch []byte, frames [][]byte) (accepted int) {
@@ -133,8 +133,8 @@ func (p *Peer) SendFrames(batch []byte, frames [][]byte) (accepted int) {
 // QueuedBytes returns what is accepted for the peer and not taken by the kernel.
 func (p *Peer) QueuedBytes() int64 { return p.member.QueuedBytes() }
 
-// Owes reports whether the output has unsent bytes. It touches less memory than
-// QueuedBytes, which also counts what waits for a pass.
+// HasUnsent reports whether the output has unsent bytes. It touches less memory than
+// QueuedBytes, which also counts the events that wait for the next flush.
 func (p *Peer) HasUnsent() bool { return p.c.out.OwedBytes() > 0 }
 
 // TakenBytes returns how many bytes the kernel has taken so far.
@@ -156,8 +156,9 @@ func (p *Peer) Unsubscribe(id string, ack []byte) {
 	}
 }
 
-// Command is Urgent, but reports whether the frame was accepted. It is not if
-// the peer is gone, or is cut now for the size of its backlog.
+// Command is like Urgent, but reports whether the frame was accepted. It is not
+// accepted if the peer is gone, or is disconnected now because its backlog is too
+// large.
 func (p *Peer) Command(frame []byte) bool {
 	if p.gone || !p.member.Urgent(frame) {
 		return false
@@ -268,8 +269,8 @@ func (p *Peer) Abort() {
 	}
 }
 
-// Cut closes the connection at once, in the middle of a frame if need be; what the
-// kernel has is still sent.
+// CloseNow closes the connection at once, in the middle of a frame if need be. What the
+// kernel has already accepted is still sent.
 func (p *Peer) CloseNow() {
 	if !p.gone {
 		p.NoteEnd("closed-by-relay")

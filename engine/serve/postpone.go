@@ -9,10 +9,11 @@ import (
 // AckHandler is a SocketHandler for which the answer to a Ping or a Close
 // acknowledges the messages before it.
 type AckHandler interface {
-	// PostponeAck is called before such an answer. If it returns true, the frame and
-	// all later input wait for Peer.Release, and then it is called again. While a
-	// PendingHandler owes answers, it is also called before a binary message and before a
-	// protocol error, so that neither ends the connection ahead of those answers.
+	// PostponeAck is called before the connection answers a Ping or a Close. If it
+	// returns true, that frame and all later input wait for Peer.Release, and then it
+	// is called again. While a PendingHandler has unanswered messages, it is also
+	// called before a binary message and before a protocol error, so that neither ends
+	// the connection ahead of those answers.
 	PostponeAck() bool
 }
 
@@ -68,7 +69,7 @@ func (c *Conn) postponeAck(msg wsframe.Message) bool {
 	return true
 }
 
-// postponeBehindAnswers postpones msg if the handler still owes answers and asks for it.
+// postponeBehindAnswers postpones msg if the handler has answers pending and asks for it.
 func (c *Conn) postponeBehindAnswers(msg wsframe.Message) bool {
 	p := c.receiver()
 	if p == nil {

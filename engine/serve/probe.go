@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// probePlan chooses the peers whose send queue Slowest reads from the kernel.
-// Reading 19,000 takes about 27 ms, which for the operator's page is 2.7 % of a
-// core against a budget of 1 %. So it picks those with the most unconfirmed
-// output. The others' output accumulates until it is their turn.
+// probePlan chooses the peers for which Slowest asks the kernel how many bytes it
+// holds. Asking for 19,000 peers takes about 27 ms, which for the operator's page is
+// 2.7 % of a core against a budget of 1 %. So it picks the peers with the most
+// unconfirmed bytes: those written since the kernel last showed them as acknowledged.
+// That number keeps growing for the other peers, so each is picked eventually.
 type probePlan struct {
 	limit  int
 	probes []probe // fewer than twice limit

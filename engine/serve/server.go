@@ -20,7 +20,8 @@ type Handler interface {
 	Serve(x *Exchange)
 }
 
-// Timeouts of connections.
+// Timeouts of connections. Each bounds how long a silent or slow client can occupy a
+// connection, and leaves a healthy client on a slow link ample time.
 const (
 	HeadTimeout  = 10 * time.Second // from the first octet of a head (R47)
 	FirstTimeout = 30 * time.Second // without any request
@@ -34,10 +35,11 @@ const (
 	// peer can read the response (R76).
 	FlushTimeout  = 10 * time.Second
 	LingerTimeout = 5 * time.Second
-	// RetryInterval is how often a plain write is tried while bytes are owed:
-	// with autotuned buffers writability was seen 97 s late.
+	// RetryInterval is how often a write is retried while output is unsent, without
+	// waiting for the kernel to report writability. With autotuned buffers, that report
+	// was seen to come 97 s late.
 	RetryInterval = 10 * time.Second
-	// StallTimeout is how long a peer may take nothing while it is owed bytes
+	// StallTimeout is how long a peer may read nothing while it has unsent output
 	// (R424).
 	StallTimeout = 90 * time.Second
 	// stoppingHead is how long, during shutdown, a partial head may take and a
@@ -51,7 +53,8 @@ const (
 	shortLinger = 2 * time.Second
 )
 
-// Bounds of what one connection may hold.
+// Bounds of what one connection may buffer, so that a client that pipelines requests
+// without reading the responses cannot make memory grow.
 const (
 	HeldBytes    = 1 << 20 // input behind an unfinished answer (R49)
 	HeldRequests = 64
@@ -69,7 +72,7 @@ type Config struct {
 	Budget  *Budget
 	Jobs    *loop.Jobs // for Exchange.Go; may be nil
 	Log     *slog.Logger
-	Gate    AddressLimiter // may be nil
+	Gate    AddressLimiter // limits the connections of each address; may be nil
 	// Refusals chooses the format of this package's own refusals for a path, which
 	// is nil if unknown. It is called on the loops and by Unavailable. A nil
 	// function or result selects plain text.
@@ -81,8 +84,8 @@ type Config struct {
 	// or a shutdown. It is called like Refusals. Nil, or a nil result, keeps the
 	// refusal.
 	Busy func(h *http1.Head, reason string) *http1.Response
-	// GateLimit is appended to the reason of the Gate's refusals. It names the
-	// limit and its setting.
+	// GateLimit is appended to the reason when Gate refuses a connection. It names the
+	// limit for each address and its setting.
 	GateLimit string
 	// IdleTimeout is how long a connection may wait between requests, 0 for the
 	// constant IdleTimeout.
@@ -173,7 +176,7 @@ type Stats struct {
 
 	OverLimit      int64 // connections that held too much input
 	Shed           int64 // connections that SurveyAndShed ended
-	PerAddress     int64 // refused by the Gate
+	PerAddress     int64 // refused by the AddressLimiter
 	ProtocolErrors int64 // WebSockets that broke the protocol
 
 	SavedSentBytes     int64 // see Worker.CountSaved
@@ -279,7 +282,8 @@ func (w *Worker) freeExchange(x *Exchange) {
 	w.exchanges.put(x)
 }
 
-// maxSpare bounds each pool of a worker.
+// maxSpare bounds each free list of a worker, so that a burst does not hold memory for
+// good.
 const maxSpare = 32
 
 // pool is a bounded free list. The zero value is empty.

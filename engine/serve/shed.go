@@ -8,8 +8,8 @@ import (
 // ReasonMemory is why SurveyAndShed ends a connection.
 const ReasonMemory = "memory"
 
-// shedBytes is the least backlog for which a connection is shed. Ending one with less
-// would free little more than it costs to reconnect.
+// shedBytes is the smallest backlog for which a connection is reset to free memory.
+// Resetting one with less would free little more than its reconnect costs.
 const shedBytes = 16 << 10
 
 type backlogged struct {
@@ -17,11 +17,12 @@ type backlogged struct {
 	bytes int64
 }
 
-// SurveyAndShed finds the connections whose unread output takes memory, in the relay
-// or in the kernel, and resets the half that has most. Its result is their number.
+// SurveyAndShed frees memory. It finds the connections with a backlog of output, in the
+// relay or in the kernel, and resets the half with the largest backlogs. Its result is
+// how many it reset.
 //
-// Backlogs of the same events are shared, so nothing tells how much ending one of them
-// frees. The caller measures, and repeats if need be. Loop only.
+// Backlogs of the same events share their memory, so it is unknown how much a reset
+// frees. The caller should measure, and repeat if need be. Loop only.
 func (w *Worker) SurveyAndShed() Survey[int] {
 	var list []backlogged
 	visit := func(c *Conn) {

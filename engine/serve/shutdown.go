@@ -8,8 +8,8 @@ type census struct {
 	unnotified int // peers that were not notified of the shutdown
 }
 
-// addToCensus counts c, or takes it out if n is -1. The two calls enclose
-// each change of what it reads.
+// addToCensus adds c to the census if n is 1, or removes it if n is -1. To change a
+// field that the census depends on, remove c, change the field, and add c again.
 func (c *Conn) addToCensus(n int) {
 	all := &c.w.census
 	if c.phase == phaseHTTP {
@@ -89,8 +89,8 @@ func (w *Worker) tell(c *Conn) (more bool) {
 	return w.telling.remaining > 0
 }
 
-// notifyRemaining starts the walk if peers are owed a notice. After the end of the list
-// it begins again, for the peers that have come meanwhile.
+// notifyRemaining starts visiting the connections if peers remain to be notified. After
+// the end of the list it starts over, for peers that have connected meanwhile.
 func (w *Worker) notifyRemaining() {
 	t := &w.telling
 	if t.remaining = min(t.remaining, w.census.unnotified); t.remaining == 0 {

@@ -47,7 +47,7 @@ func TestShutdown(t *testing.T) {
 			want: "Unauthorized|", state: "fin",
 		},
 		{
-			name: "answer owed by the handler", in: get("/later") + get("/now"), room: -1, state: "open",
+			name: "answer pending in the handler", in: get("/later") + get("/now"), room: -1, state: "open",
 			then: func(a *app, _ *sock) { reply(a.kept[0], 200, "late") },
 			want: "OK late (close)|", end: "fin",
 		},

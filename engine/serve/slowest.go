@@ -58,12 +58,12 @@ func (w *Worker) Slowest(top, probes int, fleet string) []Listed {
 	return w.SurveySlowest(top, probes, fleet).atOnce()
 }
 
-// SurveySlowest finds the top consumers by CompareBacklog, of one fleet unless
-// that is "". top and probes are positive.
+// SurveySlowest finds the top consumers by CompareBacklog, of one fleet unless that is
+// "". top and probes are positive.
 //
-// A backlog that still fits the kernel's buffer takes a system call to find. Each
-// survey checks those listed before and about probes others; see probePlan. Loop
-// only.
+// A backlog that still fits the kernel's buffer takes a system call to find. So each
+// survey asks the kernel only about the peers that it has listed before, and about
+// roughly probes others; see probePlan. Loop only.
 func (w *Worker) SurveySlowest(top, probes int, fleet string) Survey[[]Listed] {
 	rank, plan := ranking{top: top}, probePlan{limit: probes}
 	// Cache misses dominate this walk. Keep the path of an up-to-date peer short.

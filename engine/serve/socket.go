@@ -9,9 +9,11 @@ import (
 )
 
 const (
-	// socketShare limits one socket's held input to a quarter of the budget.
+	// socketShare limits one socket's held input to a quarter of the budget, so that a
+	// single connection cannot use it all.
 	socketShare = 4
-	// backlogShare is how much released input is handled in one turn.
+	// backlogShare is how much buffered input is handled in one turn after
+	// Peer.Release, so that a large backlog does not block the loop.
 	backlogShare = 32 << 10
 	// maxUnsentPongs is how many pongs may wait for a peer that does not read; more
 	// are left out (RFC 6455 section 5.5.3).
@@ -27,7 +29,7 @@ type socket struct {
 	reader     *wsframe.Reader // nil between messages
 	limit      int64           // maximum message size in bytes
 	input      *unread         // nil when all input was handled
-	pongs      *pongs          // nil when none is owed
+	pongs      *pongs          // nil when none is unsent
 	heardAt    instant
 	backlog    backlogSample
 	inputBytes uint32       // see Peer.WasBusy
@@ -38,7 +40,7 @@ type socket struct {
 	holding    bool
 	wasPaused  bool // see Peer.WasPaused
 	resuming   bool // resumeBacklog is scheduled
-	closing    bool // our Close frame is out or owed
+	closing    bool // our Close frame is sent or queued
 	peerClosed bool // the peer's Close has come
 }
 
@@ -174,7 +176,7 @@ func (c *Conn) finishBacklog() {
 }
 
 // CloseSocket begins the closing handshake. It queues a Close frame after
-// pending output, and cuts the connection unless the peer answers within
+// pending output, and resets the connection unless the peer answers within
 // timeout. The handler gets OnClose now. WebSocket only.
 func (p *Peer) CloseSocket(code int, reason string, timeout time.Duration) {
 	if p.gone {
@@ -378,8 +380,9 @@ func (c *Conn) onMessage(msg wsframe.Message) {
 	}
 }
 
-// pong answers a ping. Pongs overtake other queued frames, so a pong is written
-// at the latest when as many bytes as are queued now have been.
+// pong answers a ping, unless maxUnsentPongs are still unsent. To count those, it
+// records an output offset for each: a pong overtakes other queued frames, so it is
+// certainly written once as many bytes as are queued now have been.
 func (c *Conn) pong(payload []byte) {
 	if c.peer == nil {
 		return

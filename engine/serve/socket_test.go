@@ -152,19 +152,19 @@ func TestUnsentPongsAreBounded(t *testing.T) {
 	r := newRig(t, a)
 	s, p := openSocket(r, a)
 	s.room = 0
-	p.peer.Send(serverText("owed"))
+	p.peer.Send(serverText("unsent"))
 	for i := range 100 {
 		s.send(pingFrame(fmt.Sprint(i)))
 	}
 	s.takeAll()
 	got := s.frames()
 	if n := strings.Count(got, "pong:"); n != maxUnsentPongs || !strings.HasPrefix(got, "pong:0|pong:1|") {
-		t.Errorf("%d pongs were owed: %q", n, got)
+		t.Errorf("%d pongs were unsent: %q", n, got)
 	}
 	s.send(pingFrame("again"))
 	s.wantFrames("pong:again")
 
-	// A long replay that is read slowly: something is always owed.
+	// A long replay that is read slowly: something is always unsent.
 	s.room = 0
 	for range 200 {
 		p.peer.Send(serverText(strings.Repeat("r", 1000)))

@@ -42,9 +42,9 @@ func (c *Conn) notifyFault(err *wsframe.Error) (last []byte) {
 // failSocket closes a connection that violated the protocol. Others are
 // unaffected (R333).
 func (c *Conn) failSocket(err error) {
-	// The handler may owe a pong for events that came before the fault. Closing first would
-	// leave them stored but unacknowledged, and the client would send them again. So the
-	// fault waits its turn, like a message.
+	// The handler may still have to acknowledge, with a pong, events that came before
+	// the protocol error. Closing first would leave them stored but unacknowledged, and
+	// the client would send them again. So the error waits in line, like a message.
 	if c.postponeBehindAnswers(wsframe.Message{}) {
 		c.socket.input.fault = err
 		return
@@ -92,7 +92,7 @@ func (c *Conn) closeAfterFrame(last []byte, code int, reason string) {
 	c.afterWrite()
 }
 
-// sendClose drops what is owed, finishes the frame that is partly written, and
+// sendClose drops unsent output, finishes the frame that is partly written, and
 // sends last, unless it is nil, and a Close.
 func (c *Conn) sendClose(code int, reason string, last []byte) {
 	if p := c.peer; p != nil {

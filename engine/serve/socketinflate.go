@@ -8,8 +8,9 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
-// lastShares bounds the inflation for a connection that has ended, which cannot
-// wait for later turns.
+// lastShares bounds how many times inflateShare is spent on the remaining input of a
+// connection that has ended. That work cannot be spread over later turns, so it blocks
+// the loop.
 const lastShares = 64
 
 // inflation is a compressed message that is being inflated. The input behind it

@@ -6,7 +6,7 @@ import (
 )
 
 // stalledPeers makes a stream and a socket whose kernels take nothing; each is
-// owed something by owe.
+// given unsent output by queue.
 func forBothPeers(t *testing.T, f func(t *testing.T, r *rig, s *sock, p *recorder)) {
 	t.Run("stream", func(t *testing.T) {
 		a := &app{}
@@ -23,7 +23,7 @@ func forBothPeers(t *testing.T, f func(t *testing.T, r *rig, s *sock, p *recorde
 	})
 }
 
-// owings are the ways in which a peer comes to be owed bytes.
+// owings are the ways in which a peer comes to have unsent bytes.
 var waysToQueue = map[string]func(r *rig, p *recorder){
 	"send": func(_ *rig, p *recorder) { p.peer.Send(serverText("sent")) },
 	"live": func(r *rig, p *recorder) {
@@ -33,7 +33,7 @@ var waysToQueue = map[string]func(r *rig, p *recorder){
 	},
 }
 
-// TestStalledPeerIsGivenUpOnce: a peer that takes nothing for 90 s while it is owed
+// TestStalledPeerIsGivenUpOnce: a peer that takes nothing for 90 s while it has unsent
 // bytes is given up, once; a plain write is tried every 10 s.
 // Covers R424.
 func TestStalledPeerIsGivenUpOnce(t *testing.T) {
@@ -45,7 +45,7 @@ func TestStalledPeerIsGivenUpOnce(t *testing.T) {
 						p.peer.Abort()
 					}
 				}
-				r.pass(seconds(1000)) // owed nothing: no reason to end
+				r.pass(seconds(1000)) // nothing unsent: no reason to end
 				s.room = 0
 				s.unacked = 5000
 				before := s.writes

@@ -310,7 +310,7 @@ func TestUnsubscribe(t *testing.T) {
 	}
 }
 
-// TestNotifyDrained: it tells once, when nothing is owed.
+// TestNotifyDrained: it tells once, when nothing is unsent.
 func TestNotifyDrained(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
@@ -319,10 +319,10 @@ func TestNotifyDrained(t *testing.T) {
 	p := a.last()
 	p.peer.NotifyDrained()
 	if p.count("drained") != 1 {
-		t.Error("not told although nothing is owed")
+		t.Error("not told although nothing is unsent")
 	}
 	s.room = 0
-	p.peer.Send([]byte("owed"))
+	p.peer.Send([]byte("unsent"))
 	p.peer.NotifyDrained()
 	s.take(3)
 	if p.count("drained") != 1 {

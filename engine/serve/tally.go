@@ -51,7 +51,7 @@ type Reason struct {
 }
 
 // Tally counts occurrences by reason and keeps the last examples of each, so that
-// a flood of one reason hides no other. The zero value is empty. Any goroutine.
+// a frequent reason hides no other. The zero value is empty. Any goroutine.
 type Tally struct {
 	mu      sync.Mutex
 	reasons map[string]*Reason

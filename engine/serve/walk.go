@@ -12,8 +12,9 @@ const (
 	// walkStride is how many connections are visited between clock checks. Ending
 	// one costs about 15 us, and looking at one 0.1 us.
 	walkStride = 32
-	// walkBudget is the time that walks get in each turn, beside its deadline, so
-	// that a loop that is busy with deliveries still ends revoked peers.
+	// walkBudget is the time that walks get in each turn, even if the turn's deadline
+	// has passed, so that a loop that is busy with deliveries still disconnects revoked
+	// peers.
 	walkBudget = loop.PassBudget / 2
 )
 
@@ -83,7 +84,8 @@ func (ws *walks) skip(c *Conn) {
 	}
 }
 
-// Survey is a question about all connections of a worker. It can be run once.
+// Survey is a query that visits all connections of a worker and computes a result. It
+// can be run once.
 type Survey[T any] struct {
 	w      *Worker
 	visit  func(*Conn)

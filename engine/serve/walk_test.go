@@ -22,7 +22,7 @@ func (r *rig) checkCensus() {
 
 const peerCount = 20 * walkStride
 
-// crowd is a rig with many peers. Each call of their handlers uses up the time of
+// manyPeers is a rig with many peers. Each call of their handlers uses up the time of
 // a turn, so a turn has one stride.
 type manyPeers struct {
 	*rig

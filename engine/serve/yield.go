@@ -6,9 +6,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// yielded is the work of connections that have used up their share of the loop,
-// at most one function for each socket or body. It is a loop.Drainer and not
-// mail, because mail also runs before every read of any other connection.
+// yielded queues the remaining work of connections that have used up their time in a
+// turn, at most one function for each socket or body. It is a loop.Drainer and does not
+// use loop.Post, because posted functions also run before every read of any other
+// connection, and would delay those reads.
 type yielded struct {
 	loop  *loop.Loop
 	queue []func()

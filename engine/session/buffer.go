@@ -6,27 +6,29 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// buffer is one session: its entries in order, their keys, and the floor. All
-// of it is guarded by the lock of the session's shard.
+// buffer holds one session's entries in order, their keys for detecting duplicates, and
+// what is known about entries that are missing. The lock of the session's shard guards
+// all of it.
 type buffer struct {
 	name string
 
-	// floor is the lowest position from which the buffer is known to be complete
-	// (R166). It never decreases, unless whole is set.
+	// floor is the sequence after which the buffer is known to be complete (R166). It
+	// rises as entries are dropped, and can fall only while whole is set.
 	floor stream.Sequence
 
-	// written is the log position of the latest entry, which defines recency
-	// (SESSION-6). created is that of the first.
+	// written is the log position of the latest entry, which decides the order of
+	// eviction (SESSION-6). created is the log position of the first entry.
 	written, created stream.Pos
 
-	// prior is the highest position of the session's previous buffer, if that was
-	// still in Buffers.dropped when this one was created. Replays that predate
-	// this buffer use it.
+	// prior is the highest sequence that the session had reached when it was last
+	// evicted, if Buffers.dropped still remembered that when this buffer was created. A
+	// replay that ends before this buffer's first entry uses it to detect a gap.
 	prior    stream.Sequence
 	hasPrior bool
 
-	// sparse is set as Buffers.ExpectSkips says, and whole while such a session is not
-	// known to have lost anything.
+	// sparse means that the session normally skips sequence numbers; see
+	// Buffers.ExpectSkips. whole means that such a session is not known to have lost
+	// any entry.
 	sparse, whole bool
 
 	// lost is at least the Pos of every entry that the session no longer holds.
@@ -83,8 +85,8 @@ func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 	return true
 }
 
-// trimFirst takes the lowest entry out and moves the floor (R166). The entry
-// is forgotten: its key may be admitted again (R161).
+// trimFirst drops the lowest entry and raises the floor to it (R166). Its key is
+// forgotten too, so the same event may be buffered again (R161).
 func (s *buffer) trimFirst() {
 	sl := s.order.removeFirst()
 	s.keys.remove(sl.key)
@@ -123,8 +125,9 @@ func (s *buffer) conflictsWith(e *stream.Entry, key Key) bool {
 	return true
 }
 
-// highest returns the highest position that the buffer ever saw (R170).
-// Entries leave lowest first, so it is held or it is the floor.
+// highest returns the highest sequence that the buffer has ever seen (R170). Entries
+// are dropped lowest first, so that is either the last entry held or, if that was
+// dropped too, the floor.
 func (s *buffer) highest() stream.Sequence {
 	if s.order.count > 0 && s.floor.Less(s.order.top.Sequence) {
 		return s.order.top.Sequence
@@ -132,9 +135,10 @@ func (s *buffer) highest() stream.Sequence {
 	return s.floor
 }
 
-// exhausted reports whether an entry after r has been lost, as of the log
-// position before. It also returns the position to announce as the earliest
-// (R166, R167).
+// exhausted reports whether a replay that resumes after sequence r would miss an entry
+// that the buffer no longer has. Only entries with Pos < before are considered. If so,
+// it also returns the earliest sequence still available, to tell the consumer (R166,
+// R167).
 func (s *buffer) exhausted(r stream.Sequence, before stream.Pos) (bool, stream.Sequence) {
 	if r.Seq < 0 || !r.Less(s.floor) || (s.whole && r.Seq == 0) {
 		return false, stream.Sequence{}

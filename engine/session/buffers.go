@@ -9,8 +9,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Shards is the number of shards that the sessions are spread over by name.
-// 64 keeps two writers of different sessions apart 63 times in 64.
+// Shards is the number of shards, each with its own lock, over which the sessions are
+// spread by name. Two writers of different sessions then need the same lock only 1 time
+// in 64.
 const Shards = 64
 
 // SlotBytes is what a buffer keeps per held entry on top of the entry: its
@@ -19,20 +20,21 @@ const Shards = 64
 // (BenchmarkRetained).
 const SlotBytes = 64
 
-// maxSlackBytes limits how far trimming goes below the byte limit. The slack
-// amortises the search for the oldest session over dozens of entries; the limit
-// keeps each trim short.
+// maxSlackBytes limits how far below the byte limit a trim goes. Trimming a little
+// extra spreads the cost of finding the oldest session over dozens of entries, and this
+// bound keeps each trim short.
 const maxSlackBytes = 64 << 10
 
-// Key is the opaque identity of an event within its session. Equal keys are
-// the same event. The protocol makes it a hash with a random seed: the dedupe
-// set uses its bits as they are.
+// Key identifies an event within its session: events with equal keys are duplicates.
+// The caller must make it a hash with a random seed, because the buffer's hash table
+// uses its bits without hashing them again.
 type Key [16]byte
 
 // Config bounds the buffers.
 type Config struct {
-	// EventsPerSession is the maximum number of entries per session (R163). With
-	// zero, only floors are kept.
+	// EventsPerSession is the maximum number of entries per session (R163). With zero,
+	// no entries are kept, only how far each session has got, so that replays can
+	// report a gap.
 	EventsPerSession int
 	// Sessions is the maximum number of sessions (R164), at least one. The same
 	// number of evicted names is remembered (R170).
@@ -40,9 +42,10 @@ type Config struct {
 	// Bytes bounds what all buffers retain together (R175), each entry counted
 	// as its SizeBytes plus SlotBytes. Zero is no bound.
 	Bytes int64
-	// Gradual keeps most sessions whole when more than Sessions are written in
-	// turn. Without it the least recently written one is always evicted, which is
-	// then the very one that is written next.
+	// Gradual keeps most sessions intact when more than Sessions are written in
+	// rotation, by repeatedly evicting the same few. Without it, the least recently
+	// written session is always evicted. In a rotation that is the session which is
+	// written next, so every session would lose its entries.
 	Gradual bool
 }
 
@@ -52,8 +55,9 @@ type Outcome struct {
 	Evicted  bool // another session was evicted to make room
 	Returned bool // the entry's session had been evicted before
 	Trimmed  int  // entries of any session that were dropped for Config.Bytes
-	// Conflicts is 0 unless the entry's key is held with another sequence or base
-	// frame. Then it counts such entries of the session, this one included.
+	// Conflicts is 0 unless the session already holds the entry's key with a different
+	// sequence or content. Then it is the number of such conflicting entries that the
+	// session has received, including this one.
 	Conflicts int
 }
 
@@ -190,9 +194,10 @@ func (b *Buffers) putHeld(sh *shard, e *stream.Entry, key Key) (o Outcome, ok bo
 	return b.putLocked(sh, s, e, key), true
 }
 
-// putNew puts e into a session that putHeld did not find. It holds evict from
-// making room until the insert, so no other session takes the room and a Put to
-// the evicted session is ordered after this one.
+// putNew creates the session that putHeld did not find, and puts e into it. It holds
+// b.evict from evicting a session until e is inserted. So no other new session can take
+// the freed place, and a concurrent Put to the evicted session takes effect after this
+// one.
 func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 	b.evict.Lock()
 	defer b.evict.Unlock()
@@ -232,8 +237,9 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 	return o
 }
 
-// putLocked needs sh.mu. The append comes first, because order and recency
-// need the position.
+// putLocked appends e to the log and inserts it into s. The append comes first, because
+// it assigns the log position by which entries and sessions are ordered. The caller
+// holds sh.mu.
 func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key) (o Outcome) {
 	s.written = b.log.Append(e)
 	before := s.size()

@@ -17,9 +17,9 @@ func newChunk(slots int) *chunk {
 
 func (c *chunk) live() []slot { return c.slots[c.start:] }
 
-// reserve makes room for a slot at live index i and reports whether it could.
-// Free slots at the front are reused once they make up a quarter, so moving
-// costs amortised constant time.
+// reserve makes room for a slot at index i of c.live(), and reports whether it could.
+// The slots are moved to the front only once a quarter of the chunk is free there, so
+// moving costs amortised constant time.
 func (c *chunk) reserve(i int) bool {
 	room := cap(c.slots)
 	switch {

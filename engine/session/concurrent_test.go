@@ -202,7 +202,7 @@ func replayInOrder(t *testing.T, b *Buffers, session string, before stream.Pos, 
 		}
 		if done {
 			if next != last+1 {
-				t.Errorf("%s: done before %d, the last owed is %d", session, next, last)
+				t.Errorf("%s: done before %d, the last to deliver is %d", session, next, last)
 			}
 			return gaps
 		}

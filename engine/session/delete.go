@@ -2,10 +2,10 @@ package session
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// Delete removes a session, which is then unknown rather than evicted. A running
-// replay of it reports a gap and ends. Delete returns the log position that
-// divides the deleted entries from later ones: pass it to the log's Withdraw. Any
-// goroutine.
+// Delete removes a session without remembering it as evicted. A running replay of the
+// session reports a gap and ends. Delete returns a log position: the deleted entries
+// are before it, and any later ones are not. Pass it to stream.Log.Withdraw to hide the
+// deleted entries in the log too. Any goroutine.
 func (b *Buffers) Delete(session string) (before stream.Pos) {
 	b.evict.Lock()
 	defer b.evict.Unlock()

@@ -2,18 +2,20 @@ package session
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// trimRun is how many entries are trimmed per acquisition of a shard's lock:
-// some tens of microseconds.
+// trimRun is how many entries are trimmed before the shard's lock is released, so that
+// writers to that shard wait only some tens of microseconds.
 const trimRun = 256
 
-// thrashing is the pressure at which the active sessions are assumed not to
-// fit. Pressure rises by one when an evicted session returns and falls by one
-// when a new session begins, between 0 and twice this value. An occasional
-// return among many finished sessions therefore has no effect.
+// thrashing is the value of Buffers.pressure from which we assume that there are more
+// active sessions than fit. At each eviction, pressure rises by one if the room is for
+// a session that was evicted earlier, and falls by one if it is for a new session. It
+// stays between 0 and twice this value. So an occasional return among many new sessions
+// does not count as thrashing.
 const thrashing = 8
 
-// makeRoomLocked evicts one session (R164) for one that is new, or that has
-// returned and was last written at written. The caller holds evict.
+// makeRoomLocked evicts one session to make room for another (R164). returned says that
+// the incoming session was itself evicted earlier, and written is then the log position
+// of its last write before that. The caller holds evict.
 func (b *Buffers) makeRoomLocked(returned bool, written stream.Pos) {
 	if returned {
 		b.pressure = min(b.pressure+1, 2*thrashing)
@@ -28,11 +30,13 @@ func (b *Buffers) makeRoomLocked(returned bool, written stream.Pos) {
 	b.ageHistoryLocked()
 }
 
-// dropLastReturnedLocked drops the last session that returned, so that the sessions
-// over the limit take turns in one place, and reports whether it did. It
-// declines if the least recently written session holds fewer entries, or has
-// been idle since before written and so has probably finished. The caller holds
-// evict.
+// dropLastReturnedLocked evicts the session that most recently came back after an
+// eviction, and reports whether it did. The sessions that do not fit then keep
+// replacing each other, and the rest keep their entries.
+//
+// It declines if the least recently written session is the better victim: if that holds
+// fewer entries, or has been idle since before log position written and so has probably
+// finished. The caller holds evict.
 func (b *Buffers) dropLastReturnedLocked(list int, written stream.Pos) bool {
 	s := b.lastReturned
 	if s == nil || (list == everySession && b.protectsLocked(s)) {
@@ -52,9 +56,10 @@ func (b *Buffers) dropLastReturnedLocked(list int, written stream.Pos) bool {
 	return true
 }
 
-// dropOldestLocked drops the least recently written session of the list that spareLocked
-// has returned, and chooses again if a write or a release has changed that. The caller
-// holds evict.
+// dropOldestLocked evicts the least recently written session in list, which is the
+// result of spareLocked. A concurrent write or Release may have put a protected session
+// first since then; in that case it calls spareLocked and tries again. The caller holds
+// evict.
 func (b *Buffers) dropOldestLocked(list int) {
 	dropped := false
 	drop := func(sh *shard, s *buffer) {
@@ -70,8 +75,8 @@ func (b *Buffers) dropOldestLocked(list int) {
 	}
 }
 
-// dropLocked drops a session whole and leaves its name and its highest position
-// in the record (R170). The caller holds evict and sh.mu.
+// dropLocked evicts a session, and remembers its name and highest sequence so that
+// later replays can report the gap (R170). The caller holds evict and sh.mu.
 func (b *Buffers) dropLocked(sh *shard, s *buffer) {
 	b.removeLocked(sh, s)
 	b.dropped.add(s.name, s.highest())
@@ -128,9 +133,9 @@ func (b *Buffers) trimToLocked(target int64) (trimmed int) {
 	return trimmed
 }
 
-// trimOldestLocked trims a run of n entries from the least recently written
-// session that holds some, and reports whether there was one. The caller holds
-// evict.
+// trimOldestLocked drops entries from the least recently written non-empty session,
+// towards a total of target bytes. It returns how many it dropped, and whether there
+// was such a session. The caller holds evict.
 func (b *Buffers) trimOldestLocked(target int64) (n int, found bool) {
 	found = b.withOldestLocked(holdingSession, func(sh *shard, s *buffer) {
 		before := s.size()
@@ -152,16 +157,16 @@ func (b *Buffers) trimOldestLocked(target int64) (n int, found bool) {
 	return n, found
 }
 
-// withOldestLocked calls f with the least recently written session of a list,
-// under the lock of its shard, and reports whether the list had any. The caller
-// holds evict.
+// withOldestLocked calls f with the least recently written session of a list, under the
+// lock of its shard, and reports whether the list had any. The caller holds evict.
 //
-// Shards are inspected one at a time. Recency only grows and no session is
-// created while evict is held, so each reading is a lower bound for its shard.
-// A session that is still first in its shard and not above any other shard's
-// bound is therefore the oldest (SESSION-6). Otherwise it was written meanwhile
-// and the search restarts. An empty session that is filled during the search
-// counts as filled after the trim.
+// The shards are locked one at a time, so sessions may be written during the search.
+// But a write only makes a session more recent, and no session is created while evict
+// is held. So the oldest write seen in each shard remains a lower bound for that shard.
+// If the chosen shard's first session is still no newer than the bounds of all other
+// shards, it is the oldest (SESSION-6). Otherwise the search restarts. An empty session
+// that gets an entry during the search is treated as if the entry had arrived after the
+// trim.
 func (b *Buffers) withOldestLocked(list int, f func(*shard, *buffer)) bool {
 	for {
 		oldest, bound := b.oldestShard(list)

@@ -2,15 +2,18 @@ package session
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// historyFactor times Config.Sessions is the size of one generation of the
-// history, over all shards. There are two generations: 500 sessions with the
-// longest names that AEP allows here, 1,024 bytes, leave about 4 MB.
+// historyFactor times Config.Sessions is how many evicted sessions one generation of
+// the history remembers, over all shards. There are two generations. With a limit of
+// 500 sessions and the longest names allowed, 1,024 bytes, they take about 4 MB.
 const historyFactor = 4
 
-// history remembers when the evicted sessions of a shard were last written. It
-// reaches further back than the record, whose size the contract fixes: a
-// session must be recognised when it returns, even if several times
-// Config.Sessions are in use. Changed with both evict and the shard's lock held.
+// history remembers when the evicted sessions of a shard were last written. New names
+// go into the young generation. When that is full, it replaces the old one.
+//
+// Buffers.dropped also lists evicted sessions, but the contract fixes its size. The
+// history is larger, because a session must be recognised when it returns even if
+// several times Config.Sessions are in use. Changing it needs both evict and the
+// shard's lock.
 type history struct {
 	young, old map[string]eviction
 	forgotten  stream.Pos // the latest write of a session that is in neither
@@ -21,8 +24,9 @@ type eviction struct {
 	highest stream.Sequence
 }
 
-// lookup returns the eviction of a session that is not held. For an unknown name,
-// written is the latest time at which it can have been written.
+// lookup returns what is remembered about an evicted session. If the name is unknown,
+// the session may have been evicted and forgotten, so e.written is the latest log
+// position at which it could have been written.
 func (h *history) lookup(name string) (e eviction, known bool) {
 	if e, ok := h.young[name]; ok {
 		return e, true
@@ -76,8 +80,10 @@ func (b *Buffers) dropOldGenerationLocked() {
 	}
 }
 
-// NoteForgotten records that sessions which the buffers never had count as evicted
-// long ago, and were last written just before log position at. Any goroutine.
+// NoteForgotten records that there are sessions which the buffers never held, for
+// example because they were not loaded after a restart. They are treated as evicted
+// sessions whose names are forgotten, last written just before log position at. Any
+// goroutine.
 func (b *Buffers) NoteForgotten(at stream.Pos) {
 	for i := range b.shards {
 		sh := &b.shards[i]
@@ -99,8 +105,10 @@ func (b *Buffers) NoteLateStart(session string) {
 	}
 }
 
-// Forgotten returns the latest write of a session that was evicted so long ago
-// that a Merge no longer reports it, or 0. Any goroutine.
+// Forgotten returns the log position of the latest write to any evicted session whose
+// name is no longer remembered, or 0. A Merge cannot report gaps for such sessions, so
+// a reader that starts at or before this position may miss entries without being told.
+// Any goroutine.
 func (b *Buffers) Forgotten() (written stream.Pos) {
 	for i := range b.shards {
 		sh := &b.shards[i]

@@ -5,9 +5,10 @@ import (
 	"sync/atomic"
 )
 
-// holders caches which sessions of a shard hold entries, by the hashes of their names. A
-// search of the shard itself takes its lock, and misses the processor's cache several times.
-// Zero marks a free slot. Any goroutine may read it; changes need the shard's lock.
+// holders is a small lock-free cache for HasEntries. It has the name hashes of some of
+// a shard's non-empty sessions. Looking in the shard itself takes its lock, and misses
+// the processor's cache several times. Zero marks a free slot. Any goroutine may read
+// it; changes need the shard's lock.
 type holders [16]atomic.Uint64
 
 // find returns the slot with a hash, or nil.

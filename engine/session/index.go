@@ -13,29 +13,32 @@ import (
 )
 
 const (
-	// A block ends with blockEntries entries or blockKeys keys.
+	// A block is full at blockEntries entries or blockKeys keys, which bounds the time
+	// that finishing it takes. An ordinary event has about 32 keys.
 	blockEntries = 4096
 	blockKeys    = 32 * blockEntries
-	// buildCost is what indexing an entry counts in Step.Scanned.
+	// buildCost is the cost of indexing one entry, in the units of Step.Scanned.
 	buildCost = 128
-	// buildStep is how much of that one step spends: about 0.1 ms.
+	// buildStep is the cost after which one step of building returns to the caller, so
+	// that it does not block an event loop: about 0.1 ms.
 	buildStep = 64 * buildCost
 	// minIndexBytes is what the index may take however little the buffers hold.
 	minIndexBytes = 32 << 10
-	// indexIdle is how long the index is kept without a reader, at least.
+	// indexIdle is the least time for which an unused index is kept, so that readers
+	// which reconnect at about the same time share it.
 	indexIdle = 30 * time.Second
 )
 
-// index caches the postings of the held entries, in blocks of log positions. Package
-// postings has the design. Readers build it and writers never touch it, so a block may
-// list entries that are gone (SESSION-7). A reader keeps only a position between its
-// steps, so blocks may be dropped at any time.
+// index is an inverted index of the buffered entries, in blocks of log positions.
+// Package postings has the design. Readers build it and writers never update it, so a
+// block may list entries that have since been dropped (SESSION-7). Between its steps a
+// reader keeps only a log position, so blocks may be freed at any time.
 type index struct {
 	mu sync.Mutex
 
 	// Guarded by mu.
 	blocks   []*block    // ascending and disjoint
-	building *builder    // any reader who lacks a block advances it
+	building *builder    // the build in progress; any reader that needs a block continues it
 	entries  int         // in blocks
 	began    stream.Pos  // the log's Next when the first of them was begun
 	capped   bool        // TrimIndexTo has stopped its growth
@@ -68,7 +71,7 @@ func (k *block) bytes() int64 {
 	return int64(k.postings.Bytes() + cap(k.entries)*int(unsafe.Sizeof(indexed{})))
 }
 
-// builder cuts one Merge into blocks.
+// builder indexes the entries that one Merge yields, and divides them into blocks.
 type builder struct {
 	merge    *Merge
 	from     stream.Pos // of the next block
@@ -78,12 +81,13 @@ type builder struct {
 	keys     []uint64 // scratch
 }
 
-// IndexBytes returns the memory of the postings that readers have built. They stop growing
-// at half of Bytes, and are dropped within a minute of the last reader. Any goroutine.
+// IndexBytes returns the memory of the index that readers with filters have built. The
+// index stops growing at half of Bytes, and is freed within a minute of its last use.
+// Any goroutine.
 func (b *Buffers) IndexBytes() int64 { return b.index.bytes.Load() }
 
-// TrimIndexTo drops the oldest postings until IndexBytes is at most bytes. Readers then test
-// those entries one by one. Any goroutine.
+// TrimIndexTo frees the oldest blocks of the index until IndexBytes is at most bytes.
+// Readers then test the entries of those blocks one by one. Any goroutine.
 func (b *Buffers) TrimIndexTo(bytes int64) {
 	x := &b.index
 	x.mu.Lock()
@@ -94,8 +98,9 @@ func (b *Buffers) TrimIndexTo(bytes int64) {
 	}
 }
 
-// searchStep moves s past one block, or does a part of building that block. It returns the
-// cost, as in Step.Scanned.
+// searchStep advances the search s past one block of the index or, if that block does
+// not exist yet, does part of the work of building it. It returns the cost, in the
+// units of Step.Scanned.
 func (x *index) searchStep(s *Search) (scanned int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -108,8 +113,9 @@ func (x *index) searchStep(s *Search) (scanned int) {
 	full := x.capped || x.bytes.Load() > max(b.Bytes()/2, minIndexBytes)
 	switch {
 	case full && b.log.Next()-x.began > stream.Pos(max(x.entries/2, blockEntries)):
-		// Much of it may list entries that are gone. Starting again costs no more than
-		// twice the entries that have arrived since the last start.
+		// The index is full, and so many entries have arrived since it was begun that
+		// much of it probably lists dropped entries. Discard it. Rebuilding indexes at
+		// most twice as many entries as have arrived, so the cost is amortised.
 		x.clearLocked()
 		return 0
 	case full && i < len(x.blocks):
@@ -147,7 +153,8 @@ func (x *index) selectLocked(k *block, s *Search) (scanned int) {
 
 // beginLocked begins to index the entries from p up to block i, or up to the newest.
 func (x *index) beginLocked(b *Buffers, i int, p stream.Pos) (scanned int) {
-	// Rounding keeps readers who are each a little further back from making a block each.
+	// Round the start down to a block boundary. Otherwise a series of readers, each
+	// starting a little earlier than the last, would each create a tiny block.
 	todo := span{max(p-p%blockEntries, 1), b.log.Next()}
 	if len(x.blocks) == 0 {
 		x.began = todo.before
@@ -158,8 +165,10 @@ func (x *index) beginLocked(b *Buffers, i int, p stream.Pos) (scanned int) {
 	if i < len(x.blocks) {
 		todo.before = x.blocks[i].from
 	}
-	// Each reader finds a few new entries at the end. A small block is built again with what
-	// follows it once that is half as long, so there are few blocks, and few rebuilds of an entry.
+	// Each reader finds a few new entries at the end of the log, which would leave many
+	// tiny blocks. So merge a small preceding block into this build if the new range is
+	// at least half as long. That keeps the blocks few, and each entry is indexed again
+	// only a few times.
 	for ; i > 0 && x.blocks[i-1].before == todo.from; i-- {
 		last := x.blocks[i-1]
 		if !last.small || last.before-last.from > 2*(todo.before-todo.from) {
@@ -197,8 +206,8 @@ func (x *index) buildLocked() (scanned int) {
 	return scanned
 }
 
-// add indexes a step's entry. If its event panics, it becomes a candidate for everybody, so
-// that no other reader misses it.
+// add indexes the entry of a step. If the event's AppendKeys panics, the entry is
+// indexed as a candidate for every filter, so that no reader misses it.
 func (w *builder) add(step Step) {
 	offset := len(w.entries)
 	// The entry's own name would retain the event's bytes.

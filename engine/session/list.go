@@ -7,8 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Info describes a session's buffer. It changes whenever the buffer does, so it
-// can serve as a cache key.
+// Info describes a session's buffer. Every change to the buffer changes its Info, so an
+// Info can serve as a cache key.
 type Info struct {
 	Name    string
 	Events  int        // entries held

@@ -6,10 +6,11 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// NoteLoss records that entries of unknown sessions never reached the buffers,
-// and would have come just before log position at. Replays then report a gap
-// where a session next skips a position, or begins in mid-sequence. Call it before
-// any later entry is put; repeating it is cheap. Any goroutine.
+// NoteLoss records that some entries never reached the buffers, and that their sessions
+// are unknown. They would have come just before log position at. Replays then report a
+// gap at the next place where a session skips a sequence number, or where a session
+// begins in mid-sequence. Call it before any later entry is put; repeating it is cheap.
+// Any goroutine.
 func (b *Buffers) NoteLoss(at stream.Pos) {
 	if uint64(at) <= b.lastLoss.Load() {
 		return
@@ -29,13 +30,16 @@ func (b *Buffers) NoteLoss(at stream.Pos) {
 	}
 }
 
-// ExpectRewinds says that the entries come from a store that may have been set
-// back, so that readers may know entries that the buffers never had. Replays then
-// report a gap if they start at such a position and a skip follows. Any goroutine.
+// ExpectRewinds declares that the entries come from a store that may have been rolled
+// back, for example to a backup. A reader may then have seen entries that the buffers
+// never had. If it resumes after such an entry, and the next buffered entry does not
+// follow directly, its replay reports a gap. Any goroutine.
 func (b *Buffers) ExpectRewinds() { b.rewinds.Store(true) }
 
-// skipsAfterUnknown reports whether no entry is held at after, and next does not
-// directly follow it. A new epoch may follow the floor.
+// skipsAfterUnknown reports whether a reader that resumes after the sequence after may
+// have missed entries: the buffer has no entry at after, and next, the first entry to
+// replay, does not directly follow it. It is no skip if after is the floor and next
+// begins a new epoch, or if the session is sparse.
 func (s *buffer) skipsAfterUnknown(after, next stream.Sequence) bool {
 	for range s.order.equal(after) {
 		return false
@@ -43,14 +47,16 @@ func (s *buffer) skipsAfterUnknown(after, next stream.Sequence) bool {
 	return !s.sparse && after.Seq >= 0 && after.Next().Less(next) && (after != s.floor || next.Seq > 0)
 }
 
-// LastLoss returns the highest position that was given to NoteLoss or NoteSparseLog, or whose
-// entry revealed a loss, or 0. Any goroutine.
+// LastLoss returns the latest log position before which the log is known to lack
+// entries, or 0. That is the highest position given to NoteLoss or NoteSparseLog, or
+// that of an entry whose sequence number revealed a loss. Any goroutine.
 func (b *Buffers) LastLoss() stream.Pos {
 	return stream.Pos(max(b.lastLoss.Load(), b.lastHole.Load()))
 }
 
-// NoteSparseLog records that the log lacks entries before position at, so that only the
-// buffers can tell a reader what it has missed. Any goroutine.
+// NoteSparseLog records that the log is incomplete before position at. A reader that
+// resumes from an earlier position must therefore replay from the buffers, which can
+// report its gaps, and not from the log. Any goroutine.
 func (b *Buffers) NoteSparseLog(at stream.Pos) {
 	for {
 		if old := b.lastHole.Load(); old >= uint64(at) || b.lastHole.CompareAndSwap(old, uint64(at)) {
@@ -59,18 +65,21 @@ func (b *Buffers) NoteSparseLog(at stream.Pos) {
 	}
 }
 
-// loss bounds the entries of a session that may follow lost ones. Consecutive
-// entries prove nothing, since they may be resent, so a loss is pending until the
-// session skips a position. Later skips are taken to be the publisher's own.
+// loss tracks where a session may have a hole after NoteLoss, which does not say which
+// sessions lost entries. Entries with consecutive sequence numbers do not prove that
+// this session was spared, since the publisher may be resending old ones. So the loss
+// stays pending until the session skips a number. That skip is attributed to the loss,
+// and later skips to the publisher.
 type loss struct {
 	since   stream.Pos      // of the first loss, or 0
 	pending stream.Pos      // of the last loss, or 0 after a skip
 	upTo    stream.Sequence // where that skip ended, or the session began
 }
 
-// inheritLoss applies earlier losses to the buffer that e has just created. past
-// is the session's eviction, if it has returned. The caller holds evict and the
-// shard's lock.
+// inheritLoss applies earlier calls of NoteLoss to s, a buffer that was just created
+// for e, since the lost entries may have belonged to this session. If returned is set,
+// the session was evicted earlier, and past describes it at that time. The caller holds
+// evict and the shard's lock.
 func (b *Buffers) inheritLoss(s *buffer, e *stream.Entry, past eviction, returned bool) {
 	at := stream.Pos(b.lastLoss.Load())
 	s.loss = loss{since: at, pending: at, upTo: e.Sequence}
@@ -80,8 +89,9 @@ func (b *Buffers) inheritLoss(s *buffer, e *stream.Entry, past eviction, returne
 	}
 }
 
-// settleLoss ends a pending loss if e skips a position. The start of an epoch
-// counts only directly after the loss. Call it just before e is inserted.
+// settleLoss attributes a pending loss to the skip before e, if e skips a sequence
+// number. The first entry of a new epoch counts as a skip only if it is the session's
+// first entry after the loss. Call it just before e is inserted.
 func (s *buffer) settleLoss(e *stream.Entry) {
 	if s.loss.pending == 0 || !s.highest().Next().Less(e.Sequence) {
 		return
@@ -91,8 +101,8 @@ func (s *buffer) settleLoss(e *stream.Entry) {
 	}
 }
 
-// holeBefore reports whether the entry at p is held and a loss may have taken its
-// predecessor.
+// holeBefore reports whether the buffer holds the entry at p, and the sequence numbers
+// skip just before it in a way that a loss (see NoteLoss) may explain.
 func (s *buffer) holeBefore(p point) bool {
 	if s.loss.since == 0 || s.sparse || p.pos < s.loss.since || s.loss.upTo.Less(p.Sequence) {
 		return false
@@ -107,8 +117,10 @@ func (s *buffer) holeBefore(p point) bool {
 	return previous.Next().Less(p.Sequence)
 }
 
-// noteHoleAbove follows the insertion of e. An entry below the floor takes the floor's
-// place before the next one, which may then have a hole that it had not when it arrived.
+// noteHoleAbove updates s.lastHole after e was inserted. The lowest entry is checked
+// for a hole against the floor. If e is below the floor, the entry after e is now
+// checked against e instead, and may have a hole before it that it did not have when it
+// arrived.
 func (s *buffer) noteHoleAbove(e *stream.Entry) {
 	if s.loss.since == 0 || !e.Less(s.floor) {
 		return

@@ -29,9 +29,9 @@ func (b *Buffers) Began(session string) stream.Pos {
 	return 0
 }
 
-// Merge replays several sessions in arrival order. It keeps one cursor per
-// session and no entry, so a reader that stalls pins no events. It belongs to
-// one reader and needs no cleanup.
+// Merge replays several sessions together, in the order in which their entries arrived.
+// It keeps one cursor per session and no entries, so a stalled reader does not keep
+// dropped events in memory. It belongs to one reader and needs no cleanup.
 type Merge struct {
 	sources      []*Buffers // the first is being opened
 	sessions     []string   // nil for all
@@ -52,8 +52,8 @@ type Merge struct {
 type Step struct {
 	Entry *stream.Entry // shared, immutable
 
-	// Gap says that entries of Session may be missing before Earliest. An entry has
-	// its Session too.
+	// Gap says that entries of Session may be missing before the sequence Earliest.
+	// Session is also set in a step that has an Entry.
 	Gap      bool
 	Session  string
 	Earliest stream.Sequence
@@ -105,8 +105,8 @@ func (m *Merge) begin(sources []*Buffers) {
 	}
 }
 
-// Include adds a session without reporting what it has lost so far. Call it at
-// most once, before Next.
+// Include adds a session to the merge, without reporting a gap for entries that it has
+// lost before this call. Call it at most once, before Next.
 func (m *Merge) Include(session string) {
 	m.included = session
 	for _, b := range m.sources {
@@ -114,9 +114,9 @@ func (m *Merge) Include(session string) {
 	}
 }
 
-// Next does one bounded step, and returns false when nothing is left. Gaps that
-// exist at the start come before the first entry; a gap that trimming opens later
-// comes before the session's next entry.
+// Next does a bounded amount of work, and returns false when the merge is finished.
+// Gaps that exist at the start are reported before the first entry. If entries are
+// dropped during the merge, that gap is reported before the session's next entry.
 func (m *Merge) Next() (step Step, ok bool) {
 	switch {
 	case len(m.names) > 0:
@@ -191,7 +191,8 @@ func (m *Merge) open(b *Buffers, c cursor) Step {
 	return step
 }
 
-// advance takes the earliest entry of all, unless its session has lost something.
+// advance returns the entry that arrived first among all the sessions' next entries. If
+// that session has lost entries since its last step, it returns a gap instead.
 func (m *Merge) advance() (step Step) {
 	c := m.cursors[0]
 	sh := c.shard

@@ -40,7 +40,7 @@ func TestSessionsMergeInArrivalOrder(t *testing.T) {
 			}
 			i := slices.Index(undelivered, step.Entry)
 			if i < 0 {
-				t.Fatalf("seed %d: entry %d is not owed", seed, step.Entry.Pos())
+				t.Fatalf("seed %d: entry %d is unexpected", seed, step.Entry.Pos())
 			}
 			for _, e := range undelivered[:i] {
 				if missed[e.Session] = true; !marked[e.Session] {

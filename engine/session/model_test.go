@@ -134,7 +134,7 @@ func (m *model) kept(entries []*stream.Entry) (kept []*stream.Entry) {
 	return kept
 }
 
-// start returns what a replay owes and announces: R165 to R170 word by word.
+// start returns what a replay delivers and announces: R165 to R170 word by word.
 func (m *model) start(session string, after stream.Sequence, before stream.Pos) (
 	undelivered []*stream.Entry, exhausted bool, earliest stream.Sequence,
 ) {
@@ -168,7 +168,7 @@ func (m *model) start(session string, after stream.Sequence, before stream.Pos) 
 	return undelivered, exhausted, earliest
 }
 
-// modelReplay is what a replay still owes.
+// modelReplay is what a replay has yet to deliver.
 type modelReplay struct {
 	undelivered []*stream.Entry
 	last        stream.Sequence

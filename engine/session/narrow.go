@@ -7,16 +7,18 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Interest says what a reader needs of a Merge, which may then leave out the rest. Sets of
-// keys are those of postings.List.Select: shared, immutable.
+// Interest describes which entries and gaps a reader needs, so that a Merge can use the
+// index to skip the rest. The sets of keys have the form that postings.List.Select
+// takes. They are shared and must not change.
 type Interest struct {
 	// Entries are the keys of the reader's filter. Without any, nothing is left out.
 	Entries [][]uint64
-	// Gaps, if there are any, select the sessions whose gaps the reader needs: those that
-	// hold an entry with these keys.
+	// Gaps, if not empty, limits the gaps that the reader needs to those of sessions
+	// which hold an entry matching these keys.
 	Gaps [][]uint64
-	// AnyGap says that the reader only asks whether a session has a gap, not which. One gap
-	// without a Session then stands for all that exist at the start.
+	// AnyGap says that the reader only needs to know whether any session has a gap, not
+	// which one. All gaps that exist at the start are then reported as a single gap
+	// without a Session.
 	AnyGap bool
 }
 
@@ -29,9 +31,10 @@ func (m *Merge) Narrow(to Interest) {
 	}
 }
 
-// listNarrowly does one step of choosing the sessions to open in the first source: those
-// with candidates, and those with gaps. Gaps come second, because an entry that is trimmed
-// before the index has it is no candidate, and only its gap tells of it.
+// listNarrowly does one step of choosing which sessions of the first source to read:
+// those in which the index finds candidate entries, and those with gaps. It must look
+// for gaps after the search. An entry that is dropped before it is indexed does not
+// become a candidate, so the reader can learn of it only through its session's gap.
 func (m *Merge) listNarrowly() (step Step) {
 	b, found := m.sources[0], m.search.found
 	var gapped []string
@@ -81,7 +84,8 @@ func (m *Merge) seekLoss() bool {
 	return false
 }
 
-// narrowIncluded applies the search to the session that was opened before it.
+// narrowIncluded restricts the session that Include added to the entries which the
+// search found. Its cursor was created before the search ran.
 func (m *Merge) narrowIncluded() {
 	sh := m.sources[0].shard(m.included)
 	for _, c := range m.cursors {
@@ -126,8 +130,9 @@ func (sh *shard) losses(yield func(string, stream.Pos) bool) {
 // noteLossLocked must follow each change of s.lost or s.lastHole. The caller holds sh.mu.
 func (sh *shard) noteLossLocked(s *buffer) { sh.lost = max(sh.lost, s.lost, s.lastHole) }
 
-// seek is ordered.arrived for the entries that the reader wants. It skips none up to the
-// session's last hole, because a hole is reported at the entry that follows it.
+// seek is like ordered.arrived, but skips ahead to the entries that the index search
+// found. It skips nothing up to the session's last hole, because a hole is reported
+// only when the cursor reaches the entry after it.
 func (c *cursor) seek(s *buffer, from, before stream.Pos) (first, lowest *stream.Entry, scanned int) {
 	if c.narrowed && from > s.lastHole {
 		for len(c.wanted) > 0 && c.wanted[0].before <= from {

@@ -12,8 +12,8 @@ import (
 // moves at most one chunk, 6 KiB; a list of 10,000 has 40 to 80 chunks.
 const chunkSlots = 256
 
-// firstSlots is the room of a session's first chunk, which doubles as it
-// fills: most sessions of a relay with many are small.
+// firstSlots is the initial capacity of a session's first chunk, which doubles as it
+// fills. It is small because a relay with many sessions has mostly short ones.
 const firstSlots = 4
 
 // slot is one held entry and the key it is deduped on.
@@ -47,8 +47,9 @@ func (p point) below(e *stream.Entry) bool {
 // entirely for each event of a descending batch (R470).
 type ordered struct {
 	chunks []*chunk // none is empty
-	// The last chunk and the point of its last slot. With them, an append reads no slot
-	// and no entry, which have usually left the processor's cache since the last one.
+	// tail is the last chunk, and top the sort key of its last slot. They are cached
+	// here so that an append need not read the previous slot or entry, which have
+	// usually left the processor's cache by then.
 	tail  *chunk
 	top   point
 	count int
@@ -90,9 +91,10 @@ func (o *ordered) above(p point) place {
 	return place{c - 1, searchFromEnd(len(live), func(i int) bool { return p.below(live[i].entry) })}
 }
 
-// searchFromEnd is sort.Search for a result that is probably near n. Concurrent
-// requests overtake each other by a few entries, and the older ones are not in the
-// processor's cache.
+// searchFromEnd is like sort.Search, but searches backwards from n in doubling steps.
+// An out-of-order entry usually belongs near the end, because concurrent requests
+// overtake each other by only a few entries. A plain binary search would read old
+// entries, which are not in the processor's cache.
 func searchFromEnd(n int, f func(int) bool) int {
 	step := 1
 	for ; step <= n && f(n-step); step *= 2 {
@@ -141,9 +143,10 @@ func (o *ordered) insert(s slot) {
 	o.count++
 }
 
-// split makes room at a place in a full chunk, and returns the chunk and the
-// slot which that place is in now. At either end of the list a fresh chunk is
-// added, so that ascending and descending runs leave full chunks behind.
+// split makes room for an insert at a place in a full chunk, and returns the chunk and
+// the index at which to insert. It normally splits the chunk in half. At either end of
+// the list it adds an empty chunk instead, so that inserting in ascending or descending
+// order leaves the chunks full.
 func (o *ordered) split(at place) (*chunk, int) {
 	c := o.chunks[at.chunk]
 	live := c.live()
@@ -189,8 +192,9 @@ func (o *ordered) removeFirst() slot {
 	return s
 }
 
-// owed returns the first entry from at on whose position is below before, and
-// its place; nil if there is none. Whole chunks of later entries are skipped.
+// firstBefore returns the first entry, starting at place at, whose log position is
+// below before, and its place. It returns nil if there is none. Chunks that hold only
+// later entries are skipped whole.
 func (o *ordered) firstBefore(at place, before stream.Pos) (place, *stream.Entry) {
 	for ; at.chunk < len(o.chunks); at = (place{at.chunk + 1, 0}) {
 		c := o.chunks[at.chunk]
@@ -235,8 +239,9 @@ func (o *ordered) equal(seq stream.Sequence) iter.Seq[slot] {
 	}
 }
 
-// arrived returns the earliest arrival and the lowest entry with from <= Pos <
-// before, or nil. The search is binary unless the list is mixed; then scanned
+// arrived considers the entries with from <= Pos < before. It returns the one that
+// arrived first and the one with the lowest sequence, or nil if there are none. If all
+// entries arrived in order, it uses binary search. Otherwise it scans, and scanned
 // counts the chunks and slots examined.
 func (o *ordered) arrived(from, before stream.Pos) (first, lowest *stream.Entry, scanned int) {
 	if !o.mixed {

@@ -16,8 +16,8 @@ const (
 	smallMapBytes = 320
 )
 
-// OverheadBytes estimates what Bytes leaves out: the sessions themselves, and what is
-// remembered of the evicted ones. Any goroutine.
+// OverheadBytes estimates the memory that Bytes does not count: each session's
+// bookkeeping, and the records of evicted sessions. Any goroutine.
 func (b *Buffers) OverheadBytes() int64 {
 	b.evict.Lock()
 	defer b.evict.Unlock()
@@ -31,9 +31,10 @@ func (b *Buffers) overheadLocked() int64 {
 	return int64(held*sessionBytes + evicted*evictedBytes + (held+evicted)*b.longestName + smallMaps*smallMapBytes)
 }
 
-// TrimOverheadTo acts once as a lower Config.Sessions would, until OverheadBytes is at
-// most bytes. It returns how many sessions it has evicted. Protected sessions stay, and
-// so do the last one and those that keep names. keep runs under locks and must not use the
+// TrimOverheadTo evicts sessions and forgets evicted ones until OverheadBytes is at
+// most bytes, as if Config.Sessions had been lowered for a moment. It returns how many
+// sessions it evicted. It never evicts protected sessions, the last remaining session,
+// or sessions for which keep returns true. keep runs under locks and must not use the
 // buffers. Any goroutine.
 func (b *Buffers) TrimOverheadTo(bytes int64, keep func(session string) bool) (evicted int) {
 	var kept []string
@@ -48,7 +49,7 @@ func (b *Buffers) TrimOverheadTo(bytes int64, keep func(session string) bool) (e
 		evicted++
 	}
 	for count := b.Sessions() + 1; count > 0 && b.OverheadBytes() > bytes; count = count * 3 / 4 {
-		// Writers may bring sessions back meanwhile, so the turns are bounded.
+		// Concurrent writers may keep adding sessions, so bound the iterations.
 		for turns := b.Sessions(); turns > 0 && b.Sessions() > count; turns-- {
 			if !b.withOldestUnprotected(evict) {
 				break
@@ -78,7 +79,8 @@ func (b *Buffers) withOldestUnprotected(visit func(*shard, *buffer)) bool {
 	return b.spareLocked() == everySession && b.withOldestLocked(everySession, visit)
 }
 
-// forgetEvicted leaves the record and the history what they would have for count sessions.
+// forgetEvicted shrinks both lists of evicted sessions, Buffers.dropped and the
+// history, to the sizes that they would have if Config.Sessions were count.
 func (b *Buffers) forgetEvicted(count int) {
 	b.evict.Lock()
 	defer b.evict.Unlock()

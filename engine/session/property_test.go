@@ -131,7 +131,7 @@ func (tr *trial) next(i int) {
 		tr.t.Fatalf("Next(%d, %d) gave %s\nwant %s", maxEntries, maxBytes, texts(entries), texts(wantEntries))
 	}
 	if gap != wantGap || resumeAt != wantGoesOn || done != (len(r.model.undelivered) == 0) {
-		tr.t.Fatalf("Next: gap %v at %s, done %v; want %v at %s, %d owed", gap, text(resumeAt), done,
+		tr.t.Fatalf("Next: gap %v at %s, done %v; want %v at %s, %d undelivered", gap, text(resumeAt), done,
 			wantGap, text(wantGoesOn), len(r.model.undelivered))
 	}
 	tr.delivered += len(entries)

@@ -1,16 +1,17 @@
 package session
 
-// Protect names the sessions that are evicted only when no other is left (R2258). Call
-// [Buffers.Release] when one stops being protected other than by a write. protected runs
-// under locks and must not use the buffers. Any goroutine.
+// Protect sets a function that says which sessions are protected. These are evicted
+// only when no other session is left (R2258). If a session stops being protected
+// without being written to, call [Buffers.Release]. protected runs under locks and must
+// not use the buffers. Any goroutine.
 func (b *Buffers) Protect(protected func(session string) bool) {
 	b.evict.Lock()
 	defer b.evict.Unlock()
 	b.protected = protected
 }
 
-// Release gives a session that is no longer protected its place in the order of eviction
-// again. Any goroutine.
+// Release makes a session that is no longer protected eligible for eviction again, in
+// the order of its last write. Any goroutine.
 func (b *Buffers) Release(session string) {
 	sh := b.shard(session)
 	sh.mu.Lock()
@@ -21,9 +22,11 @@ func (b *Buffers) Release(session string) {
 	}
 }
 
-// spareLocked sets the protected sessions aside that would be evicted next, and returns
-// the list whose oldest must go. A session stays aside until it is written or released,
-// so evictions do not ask about it again. The caller holds evict.
+// spareLocked moves protected sessions from the front of the eviction order to the
+// sparedSession list. It returns the list from which to evict: everySession or, if all
+// sessions are protected, sparedSession. A session stays in that list until it is
+// written or released, so that later evictions need not check it again. The caller
+// holds evict.
 func (b *Buffers) spareLocked() (list int) {
 	spared := b.protected != nil
 	spare := func(sh *shard, s *buffer) {
@@ -33,7 +36,7 @@ func (b *Buffers) spareLocked() (list int) {
 			sh.lists[sparedSession].insert(s)
 		}
 	}
-	// Writers may bring sessions back meanwhile, so the turns are bounded.
+	// Concurrent writes move sessions back to everySession, so bound the iterations.
 	for turns := b.Sessions(); spared && turns > 0; turns-- {
 		if !b.withOldestLocked(everySession, spare) {
 			break

@@ -6,34 +6,35 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Replay tracks the remaining entries of one session's replay. It belongs to
-// one reader and needs no cleanup, since the buffers do not refer to it. The
-// zero value is a finished replay.
+// Replay tracks the remaining entries of one session's replay. It belongs to one reader
+// and needs no cleanup, since the buffers do not refer to it. The zero value is a
+// finished replay.
 //
-// It stores the next and the last entry to deliver. Start fixes the set of
-// entries, because later arrivals have later log positions. So by SESSION-3, an
-// entry has been lost exactly when the next one is no longer held.
+// It stores only the sort keys of the next and the last entry to deliver. The set of
+// entries is fixed at Start, because later arrivals have later log positions. A buffer
+// drops its lowest entries first (SESSION-3), so the replay has lost an entry exactly
+// when its next entry is no longer held.
 type Replay struct {
 	session string
 	before  stream.Pos
-	next    point // pos 0: nothing is owed any more
+	next    point // pos 0: no undelivered entries are left
 	last    point
 	follows stream.Pos // of the entry that directly follows the reader's position, or 0
 }
 
-// Start begins a replay of the session's entries with Sequence > after (R165)
-// and Pos < before. before must not exceed the log's Next. A negative after.Seq
-// means the start of its epoch and is never exhausted (R168).
+// Start begins a replay of the session's entries with Sequence > after (R165) and Pos <
+// before. before must not exceed the log's Next. A negative after.Seq means the start
+// of its epoch, and never reports a gap (R168).
 //
-// exhausted reports that an entry following after is gone, and earliest is the
-// position to announce (R166, R167; R170 for an evicted session). A session
-// that is unknown, or was created at Pos >= before, yields nothing and is
-// exhausted at the next position (R169).
+// exhausted reports a gap: an entry that follows after is no longer held. earliest is
+// then the first sequence still available, to tell the consumer (R166, R167; R170 for
+// an evicted session). A session that is unknown, or was created at Pos >= before,
+// yields no entries and reports a gap, with earliest directly following after (R169).
 //
-// Call Start right after reading before from the log (R192). A later call
-// delivers what remains and uses the current floor, which newer entries may
-// have raised. It may then report a gap that live delivery fills, but never
-// misses one.
+// Call Start right after reading before from the log (R192). If it is called later,
+// newer entries may have pushed out older ones. The replay then delivers what remains.
+// It may report a gap for entries that live delivery still provides, but it never
+// misses a gap.
 //
 // Any goroutine. The session string is retained by the Replay.
 func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos) (
@@ -68,8 +69,10 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 	return r, exhausted, earliest
 }
 
-// lost decides exhaustion for an evicted session from its highest position
-// (R170). An unknown session may have lost anything (R169).
+// lost computes Start's exhausted and earliest for a session without a buffer. If the
+// session is known as evicted, there is a gap unless the reader has already seen its
+// highest sequence (R170). An unknown session may have lost anything, so there is a gap
+// (R169).
 func lost(after, highest stream.Sequence, known bool) (bool, stream.Sequence) {
 	switch {
 	case after.Seq < 0, known && !after.Less(highest):
@@ -80,18 +83,19 @@ func lost(after, highest stream.Sequence, known bool) (bool, stream.Sequence) {
 	return true, highest.Next()
 }
 
-// Next appends the next entries to dst: at least one, and otherwise at most
-// maxEntries and maxBytes of base frames. done reports that the replay is
-// finished, on this and all later calls.
+// Next appends the replay's next entries to dst. It appends at least one if any is
+// left, and otherwise stays within maxEntries and maxBytes of base frames. done reports
+// that the replay is finished, on this and all later calls.
 //
-// gap reports that undelivered entries were trimmed or evicted since the last
-// call (R423), even if the session has been recreated. Announce resumeAt before
-// this call's entries: it is the position of the first of them or, if none is
-// left, the one after the replay's last. Losing entries beyond the replay's
-// bound is not a gap. A hole that NoteLoss explains is one.
+// gap reports that undelivered entries were trimmed or evicted since the last call
+// (R423), even if the session has been recreated. The caller should then send resumeAt
+// to the consumer before this call's entries. It is the sequence of the first of them
+// or, if none is left, the one after the replay's last. Dropping entries that arrived
+// after the replay began is not a gap. A skip in the sequence numbers that NoteLoss
+// explains is a gap.
 //
-// Any goroutine, one at a time for one Replay. The entries are shared,
-// immutable.
+// Any goroutine, one at a time for one Replay. The entries are shared and must not
+// change.
 func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int) (
 	entries []*stream.Entry, gap bool, resumeAt stream.Sequence, done bool,
 ) {
@@ -139,10 +143,9 @@ func (r *Replay) take(s *buffer, at place, e *stream.Entry,
 	return dst
 }
 
-// AppendNames appends the names of a shard's sessions to dst, in any order,
-// for a replay of all sessions (R171): shard by shard, each session started
-// with the position {0, -1} when its turn comes. Any goroutine. It panics when
-// shard is not within 0 to Shards-1.
+// AppendNames appends the names of a shard's sessions to dst, in any order. To replay
+// all sessions (R171), go through the shards, and call Start for each name in turn with
+// the sequence {0, -1}. It panics unless 0 <= shard < Shards. Any goroutine.
 func (b *Buffers) AppendNames(dst []string, shard int) []string {
 	sh := &b.shards[shard]
 	sh.mu.Lock()

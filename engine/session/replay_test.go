@@ -66,12 +66,12 @@ func TestOvertaken(t *testing.T) {
 			"0:1 0:2 0:3 0:4",
 			func(w *writer) { w.put("s", "0:5 0:6") }, "", "0:3 0:4",
 		}, {
-			"one owed is trimmed",
+			"one undelivered is trimmed",
 			Config{EventsPerSession: 4},
 			"0:1 0:2 0:3 0:4",
 			func(w *writer) { w.put("s", "0:5 0:6 0:7") }, "0:4", "0:4",
 		}, {
-			"all owed are trimmed",
+			"all undelivered are trimmed",
 			Config{EventsPerSession: 4},
 			"0:1 0:2 0:3 0:4",
 			func(w *writer) { w.run("s", 0, 5, 50) }, "0:5", "",
@@ -86,7 +86,7 @@ func TestOvertaken(t *testing.T) {
 			"0:10 0:3 0:1 0:2",
 			func(w *writer) { w.put("s", "0:11 0:12 0:13") }, "0:10", "0:10",
 		}, {
-			"live backfill between owed ones",
+			"live backfill between undelivered ones",
 			Config{EventsPerSession: 9},
 			"0:1 0:2 0:6 0:8",
 			func(w *writer) { w.put("s", "0:3 0:7 0:6 0:9") }, "", "0:6 0:8",
@@ -106,7 +106,7 @@ func TestOvertaken(t *testing.T) {
 			"0:1 0:2 0:3 0:4",
 			func(w *writer) { w.put("t", "0:0"); w.put("u", "0:0") }, "0:5", "",
 		}, {
-			"dropped when nothing was owed",
+			"dropped when all was delivered",
 			Config{EventsPerSession: 4, Sessions: 1},
 			"0:1 0:2",
 			func(w *writer) { w.put("t", "0:0") }, "", "",

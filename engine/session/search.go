@@ -8,11 +8,13 @@ import (
 )
 
 const (
-	// maxSpans bounds a Search's memory, apart from one span for each session. Beyond it a
-	// session's last span grows, and the reader tests the entries in between.
+	// maxSpans bounds how many ranges of log positions a Search records, apart from one
+	// for each session. Beyond that, a new match extends its session's last range, so
+	// the reader also has to test the entries in between.
 	maxSpans = 1024
-	// findsWithoutIndex is about how many replays by session cost as much as building the
-	// index. A lone reader is faster without it.
+	// findsWithoutIndex is how many calls of Find return nil before the index is used.
+	// Building the index costs about as much as this many readers scanning all
+	// sessions, so a single reader is faster without it.
 	findsWithoutIndex = 8
 )
 
@@ -27,9 +29,10 @@ type Search struct {
 	spanCount  int               // in found
 }
 
-// Find begins a search of the entries before a position, which is at most the log's Next.
-// candidates are a filter's sets of keys, as for postings.List.Select. Find returns nil if
-// the reader had better read all sessions. Any goroutine.
+// Find begins an index search of the entries with Pos < before, where before is at most
+// the log's Next. candidates are a filter's sets of keys, as for postings.List.Select.
+// Find returns nil if the filter has no keys or too few readers have asked to justify
+// an index. The reader should then scan all sessions. Any goroutine.
 func (b *Buffers) Find(candidates [][]uint64, before stream.Pos) *Search {
 	if len(candidates) == 0 {
 		return nil
@@ -73,7 +76,8 @@ func (s *Search) add(session string, next span) {
 	s.spanCount++
 }
 
-// takeAll counts all entries up to a position as found, for lack of postings.
+// takeAll treats every remaining entry with Pos < before as a candidate. It is the
+// fallback for a range that the index has no room for.
 func (s *Search) takeAll(before stream.Pos) (scanned int) {
 	names := s.buffers.writtenSince(s.left.from)
 	for _, name := range names {

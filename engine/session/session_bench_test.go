@@ -140,7 +140,7 @@ func BenchmarkResume(b *testing.B) {
 			}
 		})
 	}
-	// All of the buffer is live: nothing of it is owed.
+	// All of the buffer is live: nothing of it is replayed.
 	b.Run("all live", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {

@@ -2,18 +2,21 @@ package session
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// ExpectSkips names the sessions whose sequences skip numbers as a rule. Their
-// replays report what the buffers have dropped, but infer no loss from a skip. It
-// applies to sessions that are created later. sparse runs under a lock and must not
-// use the buffers. Any goroutine.
+// ExpectSkips sets a function that says which sessions are sparse, meaning that their
+// sequence numbers normally skip. Replays of such a session still report entries that
+// the buffers have dropped, but do not treat a skip as a loss. It applies to sessions
+// that are created later. sparse runs under a lock and must not use the buffers. Any
+// goroutine.
 func (b *Buffers) ExpectSkips(sparse func(session string) bool) {
 	b.evict.Lock()
 	defer b.evict.Unlock()
 	b.sparse = sparse
 }
 
-// makeSparse corrects a new buffer, whose floor assumes that all before its first
-// entry is lost. past is the session's eviction, if it has returned.
+// makeSparse marks a new buffer as sparse. newBuffer assumes that all sequence numbers
+// before the first entry were lost, which does not hold for a sparse session. If
+// returned is set, the session was evicted earlier, and has lost only the entries up to
+// past.highest.
 func (s *buffer) makeSparse(past eviction, returned bool) {
 	s.sparse, s.whole = true, !returned
 	if returned {
@@ -23,8 +26,9 @@ func (s *buffer) makeSparse(past eviction, returned bool) {
 	}
 }
 
-// extendWhole lowers the floor for an entry that precedes all others of a whole
-// session, as when two writers number it.
+// extendWhole lowers the floor if e precedes all other entries of a sparse session that
+// has lost nothing. That can happen when two writers assign the session's sequence
+// numbers.
 func (s *buffer) extendWhole(e *stream.Entry) {
 	if s.whole && !s.floor.Less(e.Sequence) {
 		s.floor = stream.Sequence{Epoch: e.Epoch, Seq: e.Seq - 1}

@@ -7,19 +7,20 @@ import (
 )
 
 const (
-	// WarmEntries is how many entries Warm looks at.
+	// WarmEntries is how many entries Warm looks at. It tracks them in the bits of a
+	// uint64.
 	WarmEntries = 64
-	// warmAbove is the size up to which a buffer is not worth the search for its
-	// entries: its key set takes at most 16 KiB.
+	// warmAbove is the number of entries up to which Warm skips a buffer. The key set
+	// of such a buffer takes at most 16 KiB, so prefetching it gains too little.
 	warmAbove = 768
 )
 
-// Warm speeds up the insertion of entries with these keys, which should follow at
-// once. It changes nothing. Any goroutine.
+// Warm prefetches the memory that inserting these entries will touch. The inserts
+// should follow at once. It changes nothing. Any goroutine.
 //
-// An insert into a large buffer misses the processor's cache three times: for its
-// key, for the entry that leaves, and for that entry's key. Warm reads them for a
-// whole session in one loop, so that the processor waits for them together.
+// An insert into a large buffer misses the processor's cache three times: for its own
+// key, for the entry that it pushes out, and for that entry's key. Warm reads all of
+// these for a session in one loop, so that the cache misses overlap.
 func (b *Buffers) Warm(entries []*stream.Entry, keys []Key) {
 	entries = entries[:min(len(entries), WarmEntries)]
 	var group [WarmEntries]Key

@@ -5,15 +5,16 @@ import (
 	"sync/atomic"
 )
 
-// Budget is a limit on bytes, with an [Account] for each holder. A holder may take more
-// while it holds less than is free. So one holder gets half of the limit, n that grow
-// together get an (n+1)th each, and a holder that has little is refused last (R1830).
+// Budget is a limit on bytes, with an [Account] for each holder (tenant). A holder can
+// allocate until it uses as much as remains free. So a single holder gets half of the
+// limit, n holders that grow together get 1/(n+1) of it each, and a holder that uses
+// little is the last to be refused (R1830).
 type Budget struct {
 	// Undivided, if set, reports whether there can be only one holder, which may then
 	// take everything. It must not block. Set it before use.
 	Undivided func() bool
-	// OnRefusal, if set, is told of each Admit or Take that a holder's share refuses. It
-	// must not block. Set it before use.
+	// OnRefusal, if set, is called whenever Admit or Take fails because the holder has
+	// used up its share. It must not block. Set it before use.
 	OnRefusal func(holder string)
 	// Overdraft lets one item exceed the limit; see [Account.TakeFor]. Set it before use.
 	Overdraft bool
@@ -51,8 +52,10 @@ func (b *Budget) take(a *Account, n int64) bool {
 // Give returns n bytes that Take reserved.
 func (b *Budget) Give(n int64) { b.used.Add(-n) }
 
-// Account is what one holder has of a Budget. Calls that race may each see the room that
-// the others are about to use; only Take never exceeds the limit.
+// Account tracks the bytes that one holder has reserved in a Budget. Checking for room
+// and reserving are separate steps, so concurrent callers may all see the same free
+// room. HasRoom followed by Charge can therefore exceed the limit, whereas Take never
+// does.
 type Account struct {
 	budget *Budget
 	holder string
@@ -68,15 +71,17 @@ func (a *Account) HeldBytes() int64 { return a.held.Load() }
 // HasRoom reports whether the holder may take more.
 func (a *Account) HasRoom() bool { return a.HasRoomBeside(0) }
 
-// HasRoomBeside is HasRoom as if the holder had given n bytes back. It lets one item,
-// which has n bytes so far, grow to any size.
+// HasRoomBeside is like HasRoom, but does not count n of the holder's bytes. A caller
+// passes the current size of an item that is still growing, so that the item's own size
+// never stops it.
 func (a *Account) HasRoomBeside(n int64) bool {
 	b := a.budget
 	free := b.limit - b.used.Load() + b.forgivenBytes(a) + n
 	return a.held.Load()-n < free || (free > 0 && !b.Divided())
 }
 
-// Admit is HasRoom for a caller that refuses the holder otherwise.
+// Admit is like HasRoom, but also calls OnRefusal if there is no room. Use it where a
+// false result refuses a request.
 func (a *Account) Admit() bool {
 	room := a.HasRoom()
 	if !room && a.budget.OnRefusal != nil {
@@ -95,8 +100,8 @@ func (a *Account) Take(n int64) bool {
 	return true
 }
 
-// Charge reserves n bytes, even beyond the limit. After HasRoom, it admits an item of
-// any size.
+// Charge reserves n bytes, even beyond the limit. Calling HasRoom and then Charge
+// admits an item of any size.
 func (a *Account) Charge(n int64) {
 	a.budget.used.Add(n)
 	a.add(n)

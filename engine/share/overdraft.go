@@ -1,11 +1,13 @@
 package share
 
-// TakeFor is Take for an item, such as a request, that has taken about itemBytes so far.
+// TakeFor is like Take, for an item, such as a request, that has already reserved about
+// itemBytes.
 //
 // In a budget with Overdraft, one item at a time may grow beyond its holder's share and
-// the limit, if the holder has little else. So a budget can be smaller than the largest
-// item, whose size the caller bounds. Meanwhile that holder's other items are refused,
-// and the other holders have half of the limit.
+// beyond the limit, provided that the holder's other items use less than a quarter of
+// the limit. So a budget can be smaller than the largest item, whose size the caller
+// must bound. While the item is that large, its holder's other items are refused, and
+// the other holders share half of the limit.
 func (a *Account) TakeFor(itemBytes, n int64) bool {
 	b := a.budget
 	if !b.Overdraft {
@@ -20,7 +22,9 @@ func (a *Account) TakeFor(itemBytes, n int64) bool {
 	return a.Take(n)
 }
 
-// lendTo makes a the debtor, unless another holder is and still needs to be.
+// lendTo makes a the debtor, the one account that may exceed the limit, and reports
+// whether it could. It fails while another debtor still holds more than a quarter of
+// the limit.
 func (b *Budget) lendTo(a *Account) bool {
 	debtor := b.debtor.Load()
 	if debtor == a {
@@ -30,8 +34,10 @@ func (b *Budget) lendTo(a *Account) bool {
 	return !isTaken && b.debtor.CompareAndSwap(debtor, a)
 }
 
-// forgivenBytes returns the part of the reserved bytes that does not count against a,
-// which may be nil: what the debtor holds beyond half of the limit.
+// forgivenBytes returns how many reserved bytes are ignored when deciding whether
+// account a has room. These are the bytes that the debtor holds beyond half of the
+// limit, so that its overdraft does not lock the others out. For the debtor itself
+// nothing is ignored. a may be nil.
 func (b *Budget) forgivenBytes(a *Account) int64 {
 	debtor := b.debtor.Load()
 	if debtor == nil || debtor == a {

@@ -2,12 +2,14 @@ package share
 
 import "container/heap"
 
-// Queue orders items so that every flow gets the same share of their cost. An item is due
-// when its flow has paid for it, counted from the last item that was taken. So a cheap
-// item of an idle flow goes first, and being idle earns no credit. This is self-clocked
-// fair queueing (Golestani, 1994). A flow's items keep their order.
+// Queue orders items so that every flow (one tenant's items) gets an equal share of the
+// total cost. It implements self-clocked fair queueing (Golestani, 1994). Each item
+// gets a virtual finish time: its cost, added to the finish time of its flow's previous
+// item or of the item popped last, whichever is later. Pop returns the item that
+// finishes first. So a cheap item of an idle flow goes first, but a flow cannot save up
+// credit by being idle. A flow's items keep their order.
 //
-// The zero value is an empty queue. Its owner bounds it.
+// The zero value is an empty queue. The owner must bound its length.
 type Queue[T any] struct {
 	items  dueHeap[T]
 	now    int64 // when the last item that was taken was due
@@ -24,11 +26,12 @@ func (q *Queue[T]) Push(f *Flow, cost int64, item T) {
 	heap.Push(&q.items, dueItem[T]{f.paidUntil, q.pushed, item})
 }
 
-// Charge adds to f a cost that did not wait here, or that was not known at Push. It
-// delays the items that f pushes later.
+// Charge adds cost to f without queueing an item: for work that bypassed the queue, or
+// whose cost was not known at Push. It delays the items that f pushes later.
 func (q *Queue[T]) Charge(f *Flow, cost int64) { f.paidUntil = max(f.paidUntil, q.now) + cost }
 
-// Lead returns how much f has cost beyond the last item that was taken.
+// Lead returns how far f's virtual finish time is ahead of the item popped last, which
+// is how much more than its fair share f has used or queued.
 func (q *Queue[T]) Lead(f *Flow) int64 { return max(f.paidUntil-q.now, 0) }
 
 // Pop takes the item that is due first. The queue must not be empty.

@@ -8,22 +8,29 @@ import (
 )
 
 const (
-	// Slice is how long work runs before Yield lets other holders go first.
+	// Slice is how long work runs before Yield lets other holders go first. It bounds
+	// the wait for a slot, and is long enough to make the cost of a switch negligible.
 	Slice = 2 * time.Millisecond
-	// maxSuspended bounds the work that has given way, and so the memory that it keeps.
+	// maxSuspended bounds how many pieces of work may be paused in Yield, because each
+	// keeps its goroutine and memory.
 	maxSuspended = 16
-	// A holder counts as heavy when it has worked for heavyUse within usePeriod.
+	// A holder counts as heavy when it has worked for heavyUse within usePeriod, a
+	// tenth of a slot. Only heavy holders are reported as throttled (see NewTurns), so
+	// that an ordinary short wait is not.
 	heavyUse  = 100 * time.Millisecond
 	usePeriod = time.Second
-	// forgetAfter is how long an idle holder is remembered, and with it its debt.
+	// forgetAfter is how long an idle holder is remembered, together with the time
+	// charged to it. Forgetting bounds the memory for holders that have left.
 	forgetAfter = time.Minute
 )
 
-// Turns runs work in a few slots, and gives every holder the same share of their time.
-// A holder's work begins in the order of its arrival. No holder has begun more work than
-// there are slots, so one that is alone can use them all.
+// Turns runs work in a fixed number of slots, and gives every holder (tenant) an equal
+// share of their time. A holder's work starts in the order of arrival. A holder may
+// have as many pieces of work started as there are slots, and no more, so a holder that
+// is alone can use all slots.
 //
-// Its callers bound the work that waits. Idle holders are forgotten as other work runs (R3507).
+// Callers must bound the work that waits. Idle holders are forgotten while other work
+// runs (R3507).
 type Turns struct {
 	// Immutable after construction.
 	slots int
@@ -59,8 +66,10 @@ type Turn struct {
 	began  time.Time     // when it last got a slot
 }
 
-// NewTurns returns turns with so many slots. held, which may be nil, is told when a heavy
-// holder has waited for one that uses less. It must not block or use the turns.
+// NewTurns returns a Turns with the given number of slots. held, which may be nil, is
+// called with the name of a holder that is being throttled: it has recently used much
+// time, and had to wait for a holder that used less. held must not block or call the
+// Turns.
 func NewTurns(slots int, held func(holder string)) *Turns {
 	return &Turns{slots: slots, held: held, holders: map[string]*holder{}}
 }
@@ -87,9 +96,10 @@ func (t *Turns) Waiting(name string) int {
 	return 0
 }
 
-// Yield lets the holders that have used less go first, if the work has run for a Slice.
-// Otherwise it only reads the clock. Long work calls it often, and never under a lock that
-// another holder's work may take. It does nothing with nil.
+// Yield gives up the slot if the work has run for a Slice, so that holders that have
+// used less time go first, and returns when the work has a slot again. Otherwise it
+// only reads the clock. Long work should call it often, but never while holding a lock
+// that another holder's work may need. It does nothing on a nil Turn.
 func (turn *Turn) Yield() {
 	if turn == nil || time.Since(turn.began) < Slice {
 		return
@@ -152,8 +162,8 @@ func (t *Turns) passOnLocked(turn *Turn) (next *Turn) {
 	return next
 }
 
-// chargeLocked counts the time since a turn got its slot. Time that nobody else wanted
-// leaves no debt.
+// chargeLocked charges a holder for the time since its work got the slot. If no other
+// work was running or waiting, that time does not move the holder back in the queue.
 func (t *Turns) chargeLocked(turn *Turn) {
 	h, now := turn.holder, time.Now()
 	took := now.Sub(turn.began)
@@ -167,7 +177,8 @@ func (t *Turns) chargeLocked(turn *Turn) {
 	t.forgetIdleLocked(now)
 }
 
-// forgetIdleLocked looks at all holders, so it does nothing more than once in forgetAfter.
+// forgetIdleLocked deletes the holders that have been idle for forgetAfter. That scans
+// all holders, so it runs at most once in that period.
 func (t *Turns) forgetIdleLocked(now time.Time) {
 	if now.Sub(t.sweptAt) < forgetAfter {
 		return
@@ -224,8 +235,9 @@ func (turn *Turn) start() {
 	}
 }
 
-// run does the work of Go, and such work that follows it in the slot: a new goroutine
-// would have to grow its stack again.
+// run executes work that was submitted with Go. If the slot then passes to more such
+// work, it runs that on the same goroutine, because a new goroutine would have to grow
+// its stack again.
 func (turn *Turn) run() {
 	for turn != nil && turn.work != nil {
 		work := turn.work

@@ -18,7 +18,7 @@ type Conn struct {
 	Out    fanout.Output
 	Member *fanout.Member
 
-	// Reason, Delivered and QueuedBytes describe the cut, if there was one.
+	// Reason, Delivered and QueuedBytes describe the disconnect, if there was one.
 	Reason      fanout.Cut
 	Delivered   []fanout.Position
 	QueuedBytes int64
@@ -26,7 +26,7 @@ type Conn struct {
 	Complete bool
 	// Closed reports that the connection is gone.
 	Closed bool
-	// OnCut, when set, is called first when the member is cut.
+	// OnCut, when set, is called first when the member is disconnected.
 	OnCut func(fanout.Cut)
 
 	read int // received bytes that Frames has already returned

@@ -149,7 +149,7 @@ func (d *Driver) Check() error {
 	e := d.Engine()
 	for _, c := range e.Conns {
 		if c.Member.QueuedBytes() < 0 || c.Out.OwedBytes() < 0 {
-			return fmt.Errorf("%w: %s owes %d bytes", ErrExpect, c.Name, c.Member.QueuedBytes())
+			return fmt.Errorf("%w: %s has %d unsent bytes", ErrExpect, c.Name, c.Member.QueuedBytes())
 		}
 		c.Socket.Room(Unlimited)
 	}
@@ -163,7 +163,7 @@ func (d *Driver) Check() error {
 		case err != nil:
 			return fmt.Errorf("%s: %w", c.Name, err)
 		case unsent != 0:
-			return fmt.Errorf("%w: %s still owes %d bytes", ErrExpect, c.Name, unsent)
+			return fmt.Errorf("%w: %s still has %d unsent bytes", ErrExpect, c.Name, unsent)
 		case partial != 0 && !c.Closed:
 			return fmt.Errorf("%w: %s has part of a frame", ErrExpect, c.Name)
 		case c.Socket.Misuse != 0:

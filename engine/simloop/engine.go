@@ -65,7 +65,7 @@ func New(cfg Config) *Engine {
 	return e
 }
 
-// Append ingests ev and rings the loops that may select it. An unnamed event
+// Append ingests ev and wakes the loops that may select it. An unnamed event
 // is named after its position, such as e7.
 func (e *Engine) Append(ev *Event) *stream.Entry {
 	if ev.Name == "" {

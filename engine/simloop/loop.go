@@ -102,7 +102,7 @@ func (l *Loop) Poll() (events int) {
 }
 
 // Run polls and turns until nothing is left to do or steps have been taken. It
-// reports whether the loop came to rest. Another goroutine may have rung since.
+// reports whether the loop came to rest. Another goroutine may have woken it since.
 func (l *Loop) Run(steps int) bool {
 	for ; l.Busy(); steps-- {
 		if steps <= 0 {

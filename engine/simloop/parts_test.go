@@ -171,8 +171,8 @@ func TestTurnGoesOn(t *testing.T) {
 	}
 }
 
-// A ring from another goroutine, after Run has found nothing to do, is no failure to rest.
-func TestRunRestsWhileOthersRing(t *testing.T) {
+// A wake from another goroutine, after Run has found nothing to do, is no failure to rest.
+func TestRunRestsWhileOthersWake(t *testing.T) {
 	l := NewLoop(0, NewClock())
 	var done atomic.Bool
 	go func() {

@@ -26,7 +26,8 @@ type Block struct {
 	// List has their postings, with offsets from Base. If it is nil, the reader
 	// must test each entry.
 	List *postings.List
-	// Built says that this call has built them. The caller must see to SweepPostings.
+	// Built says that this call has built the List. The caller must then arrange for
+	// SweepPostings to be called, which frees it once it is unused.
 	Built bool
 }
 
@@ -41,12 +42,14 @@ type blockSlot struct {
 
 var builders = sync.Pool{New: func() any { return new(postings.Builder) }}
 
-// Postings returns the block that has from, for a reader on its way to limit,
-// where from < limit <= Next. Package postings explains the design.
+// Postings returns the block that contains position from, for a reader that will read
+// up to limit, where from < limit <= Next. Package postings explains the design.
 //
-// It builds the postings once readers have spent as much without them as they
-// cost. An eager reader expects others to follow, so it builds any block that it
-// passes whole. Nobody waits for another's build. Any goroutine.
+// It builds the block's index only once readers have spent as much on testing entries
+// one by one as the build costs. With eager, the caller expects more readers to follow,
+// so the index is built as soon as one reader passes the whole block. If another
+// goroutine is building it, Postings does not wait, and returns a Block without a List.
+// Any goroutine.
 func (l *Log) Postings(from, limit Pos, eager bool) Block {
 	number := (from - 1) / l.blockEntries
 	base := 1 + number*l.blockEntries

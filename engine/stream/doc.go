@@ -12,8 +12,8 @@
 // dropped when it leaves the window. A withdrawn entry, such as one of a deleted
 // session, keeps its place in the window.
 //
-// Readers who are behind share postings for each block of a Log (block.go). Package
-// postings explains them.
+// Readers that are catching up share an inverted index (postings) for each block of a
+// Log, to skip the entries that do not match. See block.go and package postings.
 //
 // Invariants:
 //

@@ -49,8 +49,9 @@ func (s Sequence) Next() Sequence {
 // Form 0 is the base form, the one that an entry carries from the start.
 type Form uint8
 
-// MaxForms divides a protocol's usual forms from those that few readers ask for.
-// An entry treats both alike: a form takes memory only once it is built.
+// MaxForms separates a protocol's common forms, which are below it, from those that few
+// readers ask for. It is no limit: an entry treats both alike, and a form takes memory
+// only once it is built.
 const MaxForms = 16
 
 // Event is what a protocol appends to a log. The engine sees no more of it.
@@ -83,8 +84,9 @@ type Framer interface {
 // construction, except for its position, which the log sets before it
 // publishes the entry, and for its cached frames.
 type Entry struct {
-	// Immutable after construction. The first 32 bytes never span two cache lines,
-	// and hold all that a session's buffer reads of an entry that has grown cold.
+	// Immutable after construction. The first 32 bytes never span two cache lines. They
+	// hold all that a session's buffer reads of an old entry, which therefore costs one
+	// cache miss.
 
 	// Sequence orders the entry in its session. It means something only when
 	// Sequenced is set.
@@ -94,8 +96,8 @@ type Entry struct {
 	Droppable bool
 	// Urgent entries never wait for a subscription's delay.
 	Urgent bool
-	// Awaited entries are urgent ones that somebody waits for. A busy loop writes
-	// them before the others.
+	// Awaited entries are urgent entries on which somebody is blocked, such as a
+	// question that needs an answer. A busy loop writes them before the others.
 	Awaited bool
 	// SizeBytes is what the entry retains, text and bookkeeping.
 	SizeBytes int32
@@ -275,8 +277,9 @@ func (e *Entry) build(dst []byte, by Framer, form Form, base []byte) []byte {
 // retired marks entries that left the live window: nothing is kept for them.
 var retired = new(derived)
 
-// withdrawn is like retired, for entries that Log.Withdraw has matched. A flag of
-// its own would move Entry to the next size class.
+// withdrawn is like retired, but marks entries that Log.Withdraw has hidden. It is a
+// sentinel pointer, because a separate flag would move Entry to the allocator's next
+// size class.
 var withdrawn = new(derived)
 
 func (d *derived) caches() bool { return d != retired && d != withdrawn }

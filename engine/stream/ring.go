@@ -11,7 +11,8 @@ import (
 // MaxKinds is the number of kinds of frames that a ring tells apart.
 const MaxKinds = 8
 
-// MaxBootBytes bounds the frames of the boot phase (F40).
+// MaxBootBytes bounds the frames that are published during the boot phase: before the
+// server listens, when no consumer can read them and none is evicted (F40).
 const MaxBootBytes = 1 << 30
 
 // Errors of Publish. The ring is unchanged after any of them.
@@ -85,9 +86,10 @@ func NewRing(b Bounds) *Ring {
 	return r
 }
 
-// Start initialises the numbering before the first frame. All numbers up to
-// last are used, and a consumer may have missed any of them. A cursor equal to
-// a non-zero resume has missed nothing (F27).
+// Start initialises the numbering before the first frame. All numbers up to last were
+// used in earlier runs, and a consumer may have missed any of them. resume, if not
+// zero, is the last number sent before a clean stop: a consumer with that cursor has
+// missed nothing (F27).
 func (r *Ring) Start(last, resume int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -246,8 +248,9 @@ func (r *Ring) Held() (frames int, bytes int64) {
 	return int(r.next.Load() - r.oldest.Load()), r.bytes.Load()
 }
 
-// Numbers returns the highest number taken and the highest that a consumer
-// may have missed: L and E of section 4. Any goroutine.
+// Numbers returns the highest sequence number assigned or skipped, and the highest that
+// a consumer may have missed and can no longer get. Section 4 of the firehose contract
+// calls them L and E. Any goroutine.
 func (r *Ring) Numbers() (last, outdated int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

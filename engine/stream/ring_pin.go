@@ -54,12 +54,13 @@ func (p *Pin) Close() {
 	r.pins = slices.DeleteFunc(r.pins, func(q *Pin) bool { return p == q })
 }
 
-// Join classifies a cursor and returns the position to send from. It chooses
-// and pins the position under the ring's lock, so no frame is lost or repeated
-// between replay and live (F35). A negative cursor means NoCursor.
+// Join classifies a cursor and returns the position to send from. It chooses and pins
+// the position under the ring's lock, so no frame is lost or repeated between replay
+// and live (F35). A negative cursor means NoCursor.
 //
-// A number above E is either held or was never sent in this run. In the second
-// case the cursor comes from a run whose numbering was lost.
+// A cursor above the highest evicted number either names a frame that the ring holds,
+// or was never sent in this run. In the second case it comes from a run whose numbering
+// was lost, and counts as Outdated.
 func (p *Pin) Join(cursor int64) (Pos, Answer) {
 	r := p.ring
 	r.mu.Lock()

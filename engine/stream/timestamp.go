@@ -26,8 +26,9 @@ type LateEvent interface {
 	Waited() time.Duration
 }
 
-// Waited returns how long the entry's event waited before it was appended. That time counts
-// towards every delay. Log.Age does not include it. Any goroutine.
+// Waited returns how long the entry's event waited before it was appended, for example
+// for a commit. That time counts towards the delay that a subscription allows. Log.Age
+// does not include it. Any goroutine.
 func (e *Entry) Waited() time.Duration {
 	if late, ok := e.Event.(LateEvent); ok {
 		return late.Waited()

@@ -31,7 +31,7 @@ const (
 	// work of each.
 	snapshotCount = 4
 
-	// graceTime is how long Close lets requests finish before it cuts them.
+	// graceTime is how long Close lets requests finish before it ends them.
 	graceTime = 500 * time.Millisecond
 
 	// maxHeaderBytes bounds a request's head. net/http adds 4 KiB.

@@ -134,7 +134,7 @@ func TestConnectionCap(t *testing.T) {
 	}
 }
 
-// ADMIN-2: who sends nothing, half a head, or nothing more, is cut.
+// ADMIN-2: who sends nothing, half a head, or nothing more, is disconnected.
 func TestSlowClientsAreDisconnected(t *testing.T) {
 	const short = 50 * time.Millisecond
 	f := serveSource(t, &fakeSource{}, timing{header: short, read: short, write: short, idle: short, snapshot: short})

@@ -46,11 +46,11 @@ type pool struct {
 	queues   map[netip.Prefix]*addressQueue // those with a callback in pending
 	turns    []*addressQueue                // those with a queued check, served round-robin
 	waiting  int                            // callbacks in pending
-	queued   int                            // checks in the lanes' queues
+	queued   int                            // checks in all addresses' queues
 	workers  [priorities]int
 }
 
-// lane is one address's share of the pool. Guarded by pool.mu.
+// addressQueue is one address's share of the pool. Guarded by pool.mu.
 type addressQueue struct {
 	key     netip.Prefix
 	queue   []*tokenCheck
@@ -78,7 +78,7 @@ type tokenCheck struct {
 	verify func() (*Grant, error)
 
 	// Guarded by pool.mu.
-	waiters     []waiter // the check queues in the lane of the first
+	waiters     []waiter // the check queues under the address of the first
 	awaitedKeys bool
 }
 
@@ -91,9 +91,10 @@ const (
 	priorities // how many there are
 )
 
-// maxWorkers has a worker for each core (R3150). Only half of them compete with
-// the loops, because a stranger can make them work. But not all may yield: a crowd
-// that comes back keeps every core busy, and would get a tenth of one for its tokens.
+// maxWorkers allows a worker for each core (R3150). Only half of them run at the loops'
+// priority, because an unauthenticated client can keep them busy. But not all may have
+// a low priority: a mass reconnect keeps every core busy, and checking its tokens would
+// then get only a tenth of one core.
 var maxWorkers = workersFor(runtime.GOMAXPROCS(0))
 
 func workersFor(cores int) [priorities]int {

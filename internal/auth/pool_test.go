@@ -67,7 +67,7 @@ func TestOneAddressCannotKeepOthersFromThePool(t *testing.T) {
 		p.finish(c, nil, ErrInvalid)
 	}
 	if len(p.queues)+len(p.turns)+p.waiting+p.queued != 0 {
-		t.Errorf("%d lanes, %d turns and %d waiters remain", len(p.queues), len(p.turns), p.waiting)
+		t.Errorf("%d queues, %d turns and %d waiters remain", len(p.queues), len(p.turns), p.waiting)
 	}
 }
 

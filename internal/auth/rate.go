@@ -25,7 +25,7 @@ type Publication struct {
 	Address limit.Charge // what it costs its client's address
 	Events  int
 	// Ordinary events, and their Bytes, also count for the fleet. Commands do not, so that
-	// they pass while a fleet floods (R3501).
+	// they pass even while their fleet is noisy (R3501).
 	Ordinary, Bytes int
 }
 

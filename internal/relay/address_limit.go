@@ -7,8 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
-// gate implements serve.AddressLimiter: connections are counted for the client that a
-// trusted proxy names, and for the peer otherwise. Any goroutine.
+// addressLimiter implements serve.AddressLimiter: connections are counted for the
+// client that a trusted proxy names, and for the peer otherwise. Any goroutine.
 type addressLimiter struct {
 	proxies   *limit.Proxies
 	addresses *limit.Addresses

@@ -35,8 +35,9 @@ type certificates interface {
 	Held() []certs.Held
 }
 
-// doors is what lies between the listeners and the workers. What is off is nil.
-// Immutable after construction.
+// listenerLayers holds the layers between the listeners and the workers: the PROXY
+// protocol, and TLS with its certificates. Whatever is turned off is nil. Immutable
+// after construction.
 type listenerLayers struct {
 	proxy *loopproxy.Layer
 	tls   *looptls.Layer
@@ -44,7 +45,8 @@ type listenerLayers struct {
 	acme  *certs.ACME
 }
 
-// makeListenerGroups returns the plain door, and the TLS door if there is a certificate.
+// makeListenerGroups returns the group of plain listeners, followed by the group of TLS
+// listeners if TLS is enabled.
 func (r *Relay) makeListenerGroups(loops int, proxies *limit.Proxies) ([]netloop.ListenerGroup, error) {
 	c, d := &r.cfg, &r.layers
 	if len(c.ProxyProtocol) > 0 {
@@ -71,8 +73,8 @@ func (r *Relay) makeListenerGroups(loops int, proxies *limit.Proxies) ([]netloop
 	return []netloop.ListenerGroup{plain, secure}, nil
 }
 
-// door describes one kind of listener. Its sockets replace addrs, which come from
-// the settings named in replaced.
+// listenerGroup returns the listeners of one kind. If there are inherited sockets, they
+// replace addrs, which come from the settings named in replaced.
 func (r *Relay) listenerGroup(kind string, addrs []string, sockets []net.Listener, replaced string) netloop.ListenerGroup {
 	group := netloop.ListenerGroup{Addrs: addrs}
 	if len(sockets) > 0 {

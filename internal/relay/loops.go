@@ -79,7 +79,7 @@ func (r *Relay) makeLoops() error {
 	return nil
 }
 
-func (r *Relay) makeWorkers(addressLimiter serve.AddressLimiter) {
+func (r *Relay) makeWorkers(limiter serve.AddressLimiter) {
 	h := &r.host
 	h.Jobs = loop.NewJobs(jobWorkers, jobWaiting)
 	shared := serve.Config{
@@ -90,7 +90,7 @@ func (r *Relay) makeWorkers(addressLimiter serve.AddressLimiter) {
 		Budget:       r.budget,
 		Jobs:         h.Jobs,
 		Log:          r.log,
-		Gate:         addressLimiter,
+		Gate:         limiter,
 		IdleTimeout:  r.cfg.IdleTimeout,
 		AccessLog:    r.cfg.AccessLog,
 		LogPath:      r.logPath,

@@ -103,7 +103,7 @@ func (r *Relay) startHeartbeat() time.Time {
 	return time.Now()
 }
 
-// beat wakes the loops, so that a stuck one is noticed in time.
+// heartbeat wakes the loops, so that a stuck one is noticed in time.
 func (r *Relay) heartbeat() {
 	for _, w := range r.host.Workers {
 		w.Loop().Wake()

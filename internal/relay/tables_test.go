@@ -171,7 +171,7 @@ func TestOperatorSeesWhichFleetIsHeld(t *testing.T) {
 	noisy := f.Dial(t, relaytest.WSOptions{Token: "blue-token"})
 	noisy.Say(fixture.HelloBoth)
 	burst := slices.Repeat([]string{relaytest.Event{Session: "flood"}.JSON()}, 500)
-	poll.Until(t, "the flood is held", func() bool {
+	poll.Until(t, "the noisy publisher is held", func() bool {
 		noisy.Say(burst...)
 		return strings.Contains(tableLines(t, f, "blue"), "fleet=blue for=events")
 	})

@@ -62,7 +62,7 @@ func (p *patient) publish(count, size int) {
 	}
 }
 
-// flood publishes from several connections until the test ends.
+// publishNonstop publishes from several connections until the test ends.
 func (p *patient) publishNonstop(token string, count, size int) {
 	var senders sync.WaitGroup
 	for range 8 {

@@ -86,7 +86,7 @@ type sharing struct {
 	rate       float64       // units per second at which the debt is paid; 0 before the first charge
 	urgentUsed float64       // units of the allowance, as of seen
 
-	nextTurn     [kinds]time.Duration // the earliest turn that is not booked
+	nextTurn     [kinds]time.Duration // the earliest turn that is not reserved
 	socketsUntil time.Duration        // until when a socket is known to wait
 }
 
@@ -148,7 +148,7 @@ func (c *Charge) take(urgent bool) {
 	debt := max(b.full-c.at, 0)
 	total := min(debt+c.cost, spanBound)
 	if c.rate < b.rate && total > 0 {
-		// Keep rate * debt equal to the units owed. Otherwise two tokens with one name and
+		// Keep rate * debt equal to the units borrowed. Otherwise two tokens with one name and
 		// different rates could shrink their debt again and again by taking turns.
 		b.rate = max((debt.Seconds()*b.rate+c.units)/total.Seconds(), c.rate)
 	}
@@ -156,7 +156,7 @@ func (c *Charge) take(urgent bool) {
 }
 
 // earliestTurn returns how long until the bucket's present debt allows a turn, and how
-// much longer the turns that are already booked take.
+// much longer the turns that are already reserved take.
 func (c *Charge) earliestTurn(b *bucket[key], k kind) (debt, queue time.Duration) {
 	if k == socket {
 		debt = c.wait(b)
@@ -168,7 +168,7 @@ func (c *Charge) earliestTurn(b *bucket[key], k kind) (debt, queue time.Duration
 	return debt, max(b.nextTurn[k]-c.at-debt, 0)
 }
 
-// queue returns how long a new turn would wait for those that are booked.
+// queue returns how long a new turn would wait for those that are reserved.
 func (c *Charge) queue(k kind) time.Duration {
 	b := c.lock()
 	defer c.unlock()
@@ -176,7 +176,7 @@ func (c *Charge) queue(k kind) time.Duration {
 	return queue
 }
 
-// book reserves the next turn, for so many times the charge, and returns how long until then.
+// reserve takes the next turn, for so many times the charge, and returns how long until then.
 func (c *Charge) reserve(k kind, times float64) time.Duration {
 	b := c.lock()
 	defer c.unlock()

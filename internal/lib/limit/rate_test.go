@@ -44,11 +44,11 @@ func TestRate(t *testing.T) {
 	f("a bucket is not filled over its burst", 10, 10,
 		call{0, 1, true, 0}, call{3600 * s, 10, true, 0}, call{3600 * s, 1, false, 100 * ms})
 	f("a batch over the burst, bucket full", 10, 10,
-		call{0, 100, true, 0},        // owes 90: ten seconds until it is full
+		call{0, 100, true, 0},        // a debt of 90: ten seconds until it is full
 		call{0, 1, false, 9100 * ms}, // needs one event in it
 		call{0, 100, false, 10 * s},  // needs it full
 		call{0, 10, false, 10 * s},   // the same
-		call{9100 * ms, 1, true, 0},  // and owes 9.9 s - 9.1 s + 0.1 s again
+		call{9100 * ms, 1, true, 0},  // and a debt of 9.9 s - 9.1 s + 0.1 s again
 		call{9100 * ms, 100, false, s}, call{10100 * ms, 100, true, 0})
 	f("a batch over the burst, bucket not full", 10, 10,
 		call{0, 1, true, 0}, call{0, 11, false, 100 * ms}, call{100 * ms, 11, true, 0}, call{100 * ms, 1, false, 200 * ms})

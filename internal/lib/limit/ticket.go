@@ -15,8 +15,9 @@ type ticket struct {
 	credit        time.Duration // what is left of that
 }
 
-// evictionRank is higher for a ticket that should rather make way for the newcomer, and 0
-// for one that must stay. So a flood pushes out its own tickets first.
+// evictionRank says how suitable t is for eviction in favour of newcomer: higher is
+// more suitable, and 0 means that t must stay. The ranks make a noisy sender evict its
+// own tickets first.
 func (t *ticket) evictionRank(newcomer *ticket, at time.Duration) int {
 	switch {
 	case at > t.expires:
@@ -66,9 +67,9 @@ func (t *ticket) advance(a *attempt, wait time.Duration) time.Duration {
 	return 0
 }
 
-// book reserves a turn in each bucket, or returns how much too long the queue is.
+// reserve takes a turn in each bucket, or returns how much too long the queue is.
 //
-// The longer a sender has waited, the longer a queue it may join. Senders that book turns
+// The longer a sender has waited, the longer a queue it may join. Senders that reserve turns
 // and then give up can therefore fill the queue only as far as their patience goes, and one
 // that keeps waiting gets past them.
 func (t *ticket) reserve(a *attempt) (early time.Duration) {
@@ -82,7 +83,7 @@ func (t *ticket) reserve(a *attempt) (early time.Duration) {
 		return early
 	}
 	if k == socket {
-		// Its turns double, so that a backlog gets its share and a single event books no more
+		// Its turns double, so that a backlog gets its share and a single event reserves no more
 		// than it needs.
 		t.turn = max(a.cost, min(2*t.turn, maxSocketTurn))
 	} else {

@@ -21,7 +21,7 @@ const (
 	socketPause = time.Second
 	// maxSocketTurn is the most that a socket sends in one turn, as time at the full rate.
 	maxSocketTurn = 100 * time.Millisecond
-	// maxQueue is the longest queue that a sender may join at once; see ticket.book.
+	// maxQueue is the longest queue that a sender may join at once; see ticket.reserve.
 	maxQueue = 10 * time.Second
 )
 
@@ -71,13 +71,13 @@ func (m *Message) hash(group uint64) (source, sender uint64) {
 //
 //	every bucket has enough               -> pass
 //	first refusal                         -> remember the sender, and say how long to wait
-//	it has waited, and is refused again   -> book the next free turn in every bucket
+//	it has waited, and is refused again   -> reserve the next free turn in every bucket
 //	its turn has come                     -> pass, and put the buckets into debt
 //
 // Tokens are borrowed at the turn and not set aside before it, so a sender that never
 // comes back wastes none of the rate. The debt then holds back those who have not waited.
 // Turns are spaced by their cost, which bounds that debt. Only a sender that has waited
-// books one, so a flood that ignores refusals does not lengthen the queue.
+// reserves one, so a noisy sender that ignores refusals does not lengthen the queue.
 type Turns struct{ rooms [roomCount]room }
 
 // room has the tickets of the groups that hash to it.
@@ -186,7 +186,7 @@ func (r *room) notePassLocked(a *attempt) {
 func (r *room) waitLocked(a *attempt, wait time.Duration) time.Duration {
 	k, sender := a.kind, a.sender
 	t, found := r.tickets[k][sender]
-	// After a rate was raised, a turn that was booked before is too late.
+	// After a rate was raised, a turn that was reserved before is too late.
 	if !found || a.at > t.expires || a.rates > t.rates {
 		t = ticket{group: uint32(a.group >> 32), source: uint32(a.source), rates: a.rates}
 	}

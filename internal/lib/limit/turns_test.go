@@ -112,11 +112,11 @@ func many(n int, c sender) (list []*sender) {
 // Covers R3950 and R3952.
 func TestARequestPassesWhateverTheOthersSend(t *testing.T) {
 	for name, others := range map[string][]*sender{
-		"a socket":         many(1, sender{size: 1, isSocket: true}),
-		"300 sockets":      many(300, sender{size: 1, isSocket: true}),
-		"a flood":          many(1, sender{size: 1, noise: 5}),
-		"a flood of large": many(1, sender{size: 150, noise: 1}),
-		"other requests":   many(5, sender{size: 10}),
+		"a socket":        many(1, sender{size: 1, isSocket: true}),
+		"300 sockets":     many(300, sender{size: 1, isSocket: true}),
+		"noisy":           many(1, sender{size: 1, noise: 5}),
+		"noisy and large": many(1, sender{size: 150, noise: 1}),
+		"other requests":  many(5, sender{size: 10}),
 	} {
 		for _, size := range []int{1, 20, 500} {
 			t.Run(name+"/"+strconv.Itoa(size), func(t *testing.T) {
@@ -139,11 +139,11 @@ func TestARequestPassesWhateverTheOthersSend(t *testing.T) {
 // Covers R3951 and R3952.
 func TestASocketGetsItsShareWhateverTheOthersSend(t *testing.T) {
 	for name, others := range map[string][]*sender{
-		"a socket":         many(1, sender{size: 1, isSocket: true}),
-		"a flood":          many(1, sender{size: 1, noise: 5}),
-		"a flood of large": many(1, sender{size: 1000, noise: 1}),
-		"small requests":   many(50, sender{size: 5}),
-		"large requests":   many(3, sender{size: 1000}),
+		"a socket":        many(1, sender{size: 1, isSocket: true}),
+		"noisy":           many(1, sender{size: 1, noise: 5}),
+		"noisy and large": many(1, sender{size: 1000, noise: 1}),
+		"small requests":  many(50, sender{size: 5}),
+		"large requests":  many(3, sender{size: 1000}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := &sender{size: 1, isSocket: true}

@@ -28,7 +28,7 @@ type CatchUp struct {
 	Lag        time.Duration // of the one that is furthest back
 }
 
-// Laggard is a copy of what identifies a consumer, for use off its loop.
+// SlowConsumer is a copy of what identifies a consumer, for use off its loop.
 type SlowConsumer struct {
 	serve.Identity
 	QueuedBytes int64
@@ -36,7 +36,7 @@ type SlowConsumer struct {
 	client      netip.Addr // differs from remote behind a trusted proxy
 }
 
-// LoadOf describes laggards, ranked by events. Loop only.
+// LoadOf describes a loop's slow consumers, ranked by events. Loop only.
 func LoadOf(l serve.SlowConsumers) Load {
 	r := Load{Behind: int64(l.Count), LagEvents: l.Events, Rank: l.Events}
 	if p := l.Worst; p != nil && !p.Gone() {
