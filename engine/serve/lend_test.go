@@ -118,7 +118,7 @@ func TestLendComesBackInTurn(t *testing.T) {
 	}
 	live.take(50 << 10)
 	if a.released != 1 {
-		t.Errorf("%d bodies came back behind which a stream is unsent", a.released)
+		t.Errorf("%d bodies came back while a stream behind them has unsent bytes", a.released)
 	}
 }
 

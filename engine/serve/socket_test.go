@@ -159,7 +159,7 @@ func TestUnsentPongsAreBounded(t *testing.T) {
 	s.takeAll()
 	got := s.frames()
 	if n := strings.Count(got, "pong:"); n != maxUnsentPongs || !strings.HasPrefix(got, "pong:0|pong:1|") {
-		t.Errorf("%d pongs were unsent: %q", n, got)
+		t.Errorf("%d pongs had waited: %q", n, got)
 	}
 	s.send(pingFrame("again"))
 	s.wantFrames("pong:again")

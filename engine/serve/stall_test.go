@@ -23,7 +23,7 @@ func forBothPeers(t *testing.T, f func(t *testing.T, r *rig, s *sock, p *recorde
 	})
 }
 
-// owings are the ways in which a peer comes to have unsent bytes.
+// waysToQueue are the ways in which a peer comes to have unsent bytes.
 var waysToQueue = map[string]func(r *rig, p *recorder){
 	"send": func(_ *rig, p *recorder) { p.peer.Send(serverText("sent")) },
 	"live": func(r *rig, p *recorder) {
