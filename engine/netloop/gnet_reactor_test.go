@@ -22,7 +22,6 @@ func (l *lateness) Drain(time.Time) (more bool) {
 	return false
 }
 
-// Covers R2713.
 func TestReadsAreLateUntilALongPollEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // time stands still, so the meter counts only what is added here
 		r := &reactor{loop: loop.New(0, loop.SystemClock{}, nil)}

@@ -80,7 +80,6 @@ func TestAHolderThatIsAloneHasAllSlotsAndIsNotHeld(t *testing.T) {
 	})
 }
 
-// Covers R1846.
 func TestSuspendedWorkIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := NewTurns(1, nil)

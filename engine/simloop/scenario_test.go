@@ -9,7 +9,7 @@ import (
 
 // TestScenarios runs the scripts in testdata: each file is one behaviour, and
 // its comment says which. Whatever a script expects, what Driver.Check tests
-// must hold at its end. The scripts delay-*, urgent-* and rest-* cover R1000, R1001,
+// must hold at its end. The scripts delay-*, urgent-* and rest-* cover R1000,
 // R1002 and R1003.
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")

@@ -30,7 +30,8 @@ func (r *Relay) watchCapacity() {
 	})
 }
 
-// drainStatus compares SLUICE_DRAIN with what the open connections need.
+// drainStatus compares SLUICE_DRAIN with what the open connections need. Loops close
+// connections in parallel, so it counts no more loops than there are cores.
 func (r *Relay) drainStatus() admin.Drain {
 	parallel := min(len(r.host.Workers), cores)
 	return admin.Drain{Window: r.cfg.Drain, Needed: neededDrain(r.server.Conns(), parallel*r.closeRate)}
