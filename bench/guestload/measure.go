@@ -96,7 +96,7 @@ func start(path, dir string, f Form, console io.Writer) (*node, error) {
 	}
 	cmd := process.RelayCommand(path, []string{"serve"}, env...)
 	cmd.Stderr = console
-	relay, err := process.StartWithAdmin(cmd)
+	relay, err := process.StartRelay(cmd)
 	if err != nil {
 		return nil, err
 	}

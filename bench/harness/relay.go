@@ -22,7 +22,7 @@ type Launcher func(env ...string) (*process.Relay, error)
 // precedence over a suite's own settings.
 func Command(path string, args []string, overrides ...string) Launcher {
 	return func(env ...string) (*process.Relay, error) {
-		return process.StartRelay(path, args, append(env, overrides...)...)
+		return process.StartRelay(process.RelayCommand(path, args, append(env, overrides...)...))
 	}
 }
 

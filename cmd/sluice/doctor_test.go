@@ -109,7 +109,7 @@ func (failingWriter) Write([]byte) (int, error) { return 0, errors.New("no room"
 // Covers R2819 and R2828.
 func TestDoctorInTheRelaysContainer(t *testing.T) {
 	t.Parallel()
-	r, err := process.StartRelay(cmdtest.Binary(t), []string{"serve"}, cmdtest.AsProgram, "SLUICE_SURFACES=aep", "AEP_TOKEN="+cmdtest.Secret)
+	r, err := process.StartRelay(process.RelayCommand(cmdtest.Binary(t), []string{"serve"}, cmdtest.AsProgram, "SLUICE_SURFACES=aep", "AEP_TOKEN="+cmdtest.Secret))
 	if err != nil {
 		t.Fatal(err)
 	}

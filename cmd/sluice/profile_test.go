@@ -48,8 +48,9 @@ func TestProfileOfARunningRelay(t *testing.T) {
 		t.Helper()
 		path := filepath.Join(t.TempDir(), "log")
 		tokens := cmdtest.File(t, "token", cmdtest.Secret)
-		p := cmdtest.ServeAfter(t, "exec 2>'"+path+"';", append([]string{
-			"SLUICE_ADMIN=127.0.0.1:0", "SLUICE_PROFILE=", "GOGC=", "GOMEMLIMIT=", "AEP_TOKEN_FILE=" + tokens,
+		// The shell sets SLUICE_ADMIN, or the rig would wait for a log line that goes to the file.
+		p := cmdtest.ServeAfter(t, "export SLUICE_ADMIN=127.0.0.1:0; exec 2>'"+path+"';", append([]string{
+			"SLUICE_PROFILE=", "GOGC=", "GOMEMLIMIT=", "AEP_TOKEN_FILE=" + tokens,
 			"SLUICE_MEMORY_LIMIT=off", // the test may run in a container
 		}, env...)...)
 		log, err := os.ReadFile(path)

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 const (
@@ -55,8 +55,8 @@ func newRig(tb testing.TB) *rig {
 }
 
 func (r *rig) withRelay(token string, settings ...string) *rig {
-	relay := testrelay.Start(r, append(settings, "AEP_TOKEN="+token)...)
-	r.stopRelay = func() { testrelay.Stop(r, relay) }
+	relay := fixture.StartUnchecked(r, append(settings, "AEP_TOKEN="+token)...)
+	r.stopRelay = func() { fixture.Stop(r, relay) }
 	r.Cleanup(r.stopRelay)
 	ws, err := relaytest.DialWS(relay.Addr(), "/socket", relaytest.WSOptions{Token: token})
 	must(r, err)

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // R1452, R875: a history that holds the cursor gets nothing again. One that was put back
@@ -19,7 +19,7 @@ func TestResendsOnlyWhatTheHistoryLost(t *testing.T) {
 	restart := func(dir string, between func()) {
 		r.reopen(func() {
 			if old := r.relay.Swap(nil); old != nil {
-				testrelay.Stop(t, old)
+				fixture.Stop(t, old)
 			}
 			between()
 			r.startRelay("SLUICE_HISTORY=64MiB", "SLUICE_DATA="+dir)

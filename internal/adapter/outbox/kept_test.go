@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 func (r *rig) ask(session, run, id string) string {
@@ -72,7 +72,7 @@ func TestQuestionOutlivesItsSegment(t *testing.T) {
 // R1651, R875
 func TestRestoredRelayLearnsHowSessionsEnded(t *testing.T) {
 	r, data, backup := newRig(t), t.TempDir(), t.TempDir()
-	stop := func() { testrelay.Stop(t, r.relay.Swap(nil)) }
+	stop := func() { fixture.Stop(t, r.relay.Swap(nil)) }
 	start := func(dir string) { r.startRelay("SLUICE_HISTORY=64MiB", "SLUICE_DATA="+dir) }
 	start(data)
 	question := r.ask("s", "", "q")

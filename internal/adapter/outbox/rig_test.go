@@ -17,9 +17,9 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 const (
@@ -106,10 +106,10 @@ func (r *rig) reopen(between ...func()) {
 
 // startRelay replaces the relay with a new one.
 func (r *rig) startRelay(settings ...string) {
-	next := testrelay.Start(r.t, append([]string{"AEP_TOKEN=" + token}, settings...)...)
-	r.t.Cleanup(func() { testrelay.Stop(r.t, next) })
+	next := fixture.StartUnchecked(r.t, append([]string{"AEP_TOKEN=" + token}, settings...)...)
+	r.t.Cleanup(func() { fixture.Stop(r.t, next) })
 	if old := r.relay.Swap(next); old != nil {
-		testrelay.Stop(r.t, old)
+		fixture.Stop(r.t, old)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
@@ -44,8 +45,8 @@ var ruleNumber = regexp.MustCompile(`[ (](R|B|F|S|DR)\d{1,4}\b`)
 // startRelay runs a relay until the test ends and returns its URL.
 func startRelay(t *testing.T, settings ...string) string {
 	t.Helper()
-	r := testrelay.Start(t, append([]string{"SYNC_REGISTRATION=anyone"}, settings...)...)
-	t.Cleanup(func() { testrelay.Stop(t, r) })
+	r := fixture.StartUnchecked(t, append([]string{"SYNC_REGISTRATION=anyone"}, settings...)...)
+	t.Cleanup(func() { fixture.Stop(t, r) })
 	addr := r.Addr()
 	if strings.HasPrefix(addr, "unix:") {
 		return addr

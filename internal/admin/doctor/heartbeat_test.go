@@ -16,7 +16,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // fakeRelay is as much of a relay as the heartbeat needs. It pings, or cuts, that
@@ -124,8 +124,8 @@ func TestStoppedRelayIsNoProxyFault(t *testing.T) {
 		found := examine(t, address, "", Options{heartbeat: heartbeatInterval, slack: patience, Waiting: func(time.Duration) { stop() }})
 		want(t, found, "heartbeat", Fail, seen, adviceStopped)
 	}
-	relay := testrelay.Start(t)
-	f("http://"+relay.Addr(), "announced its shutdown", func() { testrelay.Stop(t, relay) })
+	relay := fixture.StartUnchecked(t)
+	f("http://"+relay.Addr(), "announced its shutdown", func() { fixture.Stop(t, relay) })
 
 	crashing := httptest.NewServer(fakeRelay(time.Hour, time.Hour, false))
 	f(crashing.URL, "was cut", func() { crashing.CloseClientConnections(); crashing.Close() })

@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -58,8 +59,8 @@ func publishTo(tb testing.TB, url string, in io.Reader, o PublishOptions) (Publi
 // of another tenant.
 func TestPublishToARelay(t *testing.T) {
 	url, set := relaySettings(t, "AEPWS_MAX_MESSAGE_BYTES=4096")
-	r := testrelay.Start(t, set...)
-	defer testrelay.Stop(t, r)
+	r := fixture.StartUnchecked(t, set...)
+	defer fixture.Stop(t, r)
 	for range 2 {
 		stats, refused := publishTo(t, url, strings.NewReader(inputOf(2000)), PublishOptions{})
 		if stats.Acknowledged != 2000 || len(refused) > 0 {
@@ -126,11 +127,11 @@ func TestPublishThroughRestarts(t *testing.T) {
 	}()
 	<-fed
 	p.Kill()
-	r := testrelay.Start(t, set...)
+	r := fixture.StartUnchecked(t, set...)
 	<-fed
-	testrelay.Stop(t, r)
-	r = testrelay.Start(t, set...)
-	defer testrelay.Stop(t, r)
+	fixture.Stop(t, r)
+	r = fixture.StartUnchecked(t, set...)
+	defer fixture.Stop(t, r)
 	var stats PublishStats
 	select {
 	case stats = <-done:
@@ -160,7 +161,7 @@ func TestPublishThroughRestarts(t *testing.T) {
 // its order, and all bytes are as published (B17, B57).
 func TestFollowThroughRestarts(t *testing.T) {
 	url, set := relaySettings(t)
-	r := testrelay.Start(t, set...)
+	r := fixture.StartUnchecked(t, set...)
 	c := newCollector()
 	var texts []string
 	c.event = func(e *Event) error {
@@ -177,7 +178,7 @@ func TestFollowThroughRestarts(t *testing.T) {
 	c.await(t, "# 0 events replayed")
 	publishTo(t, url, line(1), PublishOptions{})
 	c.await(t, "1")
-	testrelay.Stop(t, r)
+	fixture.Stop(t, r)
 	c.await(t, "# connection lost: ")
 
 	p := testrelay.SpawnKilled(t, set...)
@@ -186,8 +187,8 @@ func TestFollowThroughRestarts(t *testing.T) {
 	c.await(t, "3")
 	p.Kill()
 
-	r = testrelay.Start(t, set...)
-	defer testrelay.Stop(t, r)
+	r = fixture.StartUnchecked(t, set...)
+	defer fixture.Stop(t, r)
 	c.await(t, "# connected, after e2:3")
 	publishTo(t, url, line(3), PublishOptions{})
 	third := ""
@@ -228,8 +229,8 @@ func redelivered(t *testing.T, r *relay.Relay) int64 {
 // relay rejects. B44: another connection takes the session.
 func TestFollowOneRelay(t *testing.T) {
 	url, set := relaySettings(t, "AEPWS_ACK_TIMEOUT_MS=100", "AEPWS_BACKOFF_MS=20", "AEPWS_MAX_ATTEMPTS=10")
-	r := testrelay.Start(t, set...)
-	defer testrelay.Stop(t, r)
+	r := fixture.StartUnchecked(t, set...)
+	defer fixture.Stop(t, r)
 
 	hold := make(chan struct{})
 	c := newCollector()

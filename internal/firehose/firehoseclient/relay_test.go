@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
@@ -40,8 +41,8 @@ func publishTo(tb testing.TB, url string, frames ...[]byte) []int64 {
 // for their numbers (F52, F61). F20, F21, F4: a cursor and kinds are honoured.
 func TestThroughARelay(t *testing.T) {
 	url, set := settings(t)
-	r := testrelay.Start(t, append(set, "FIREHOSE_SEQ_FLOOR=1")...)
-	defer testrelay.Stop(t, r)
+	r := fixture.StartUnchecked(t, append(set, "FIREHOSE_SEQ_FLOOR=1")...)
+	defer fixture.Stop(t, r)
 	var in [][]byte
 	var kinds []string
 	var scanner firehose.Scanner
@@ -98,12 +99,12 @@ func TestThroughARelay(t *testing.T) {
 // published then has numbers above.
 func TestRestarts(t *testing.T) {
 	url, set := settings(t)
-	r := testrelay.Start(t, set...)
+	r := fixture.StartUnchecked(t, set...)
 	c := newCollector()
 	first := publishTo(t, url, identity(t, 1))
 	f := startFollow(t, Options{Relay: at(t, url), HasCursor: true, Count: 3}, c)
 	c.await(t, fmt.Sprintf("identity %d", first[0]))
-	testrelay.Stop(t, r)
+	fixture.Stop(t, r)
 	c.await(t, "# connection lost: ")
 
 	p := testrelay.SpawnKilled(t, set...)

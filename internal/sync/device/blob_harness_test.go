@@ -21,7 +21,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // house is a real relay behind a proxy that keeps its address when the relay is
@@ -76,7 +76,7 @@ func newHouse(t *testing.T, settings ...string) *house {
 	}))
 	t.Cleanup(func() {
 		h.proxy.Close()
-		testrelay.Stop(t, h.relay)
+		fixture.Stop(t, h.relay)
 	})
 	h.start()
 	return h
@@ -84,7 +84,7 @@ func newHouse(t *testing.T, settings ...string) *house {
 
 func (h *house) start() {
 	h.t.Helper()
-	h.relay = testrelay.Start(h.t, append([]string{"SLUICE_SURFACES=sync", "SLUICE_DATA=" + h.dir, "SLUICE_LOOPS=1"}, h.settings...)...)
+	h.relay = fixture.StartUnchecked(h.t, append([]string{"SLUICE_SURFACES=sync", "SLUICE_DATA=" + h.dir, "SLUICE_LOOPS=1"}, h.settings...)...)
 	u, err := url.Parse("http://" + h.relay.Addr())
 	if err != nil {
 		h.t.Fatal(err)
@@ -98,7 +98,7 @@ func (h *house) start() {
 // had.
 func (h *house) again(wiped bool, settings ...string) {
 	h.t.Helper()
-	testrelay.Stop(h.t, h.relay)
+	fixture.Stop(h.t, h.relay)
 	if wiped {
 		entries, err := os.ReadDir(h.dir)
 		if err != nil {

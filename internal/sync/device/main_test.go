@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/relay"
@@ -191,7 +192,7 @@ func (r *site) addr() *atomic.Pointer[string] { return r.sites.addrs[r.url[len("
 
 func (r *site) start() {
 	r.tb.Helper()
-	r.relay = testrelay.Start(r.tb, append([]string{"SLUICE_SURFACES=sync", "SLUICE_DATA=" + r.dir, "SLUICE_LOOPS=1"}, r.settings...)...)
+	r.relay = fixture.StartUnchecked(r.tb, append([]string{"SLUICE_SURFACES=sync", "SLUICE_DATA=" + r.dir, "SLUICE_LOOPS=1"}, r.settings...)...)
 	addr := r.relay.Addr()
 	r.addr().Store(&addr)
 }
@@ -202,7 +203,7 @@ func (r *site) stop() {
 	r.addr().Store(nil)
 	r.sites.http.CloseIdleConnections()
 	if r.relay != nil {
-		testrelay.Stop(r.tb, r.relay)
+		fixture.Stop(r.tb, r.relay)
 	}
 	r.relay = nil
 }

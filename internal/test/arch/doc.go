@@ -8,6 +8,7 @@
 //     library are tables in rules_test.go, with the same content as the
 //     package map of ARCHITECTURE.md. floors_test.go has the order within
 //     internal. A new arrow is a change to the table and to the map.
+//   - Suites: nothing outside a suite imports it. Shared code is in internal/testrig.
 //   - Python: the modules of the Python client have no import cycle.
 //   - Documents: every path that README.md, ARCHITECTURE.md, CHANGELOG.md or
 //     a file under docs names exists.

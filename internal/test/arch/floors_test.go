@@ -68,6 +68,23 @@ func checkTestOnly(name, imported string, _ bool) string {
 	return ""
 }
 
+// rigsAmongSuites lie in an e2e folder, but are shared by the suites beside them.
+var rigsAmongSuites = []string{"internal/sync/e2e/testdevice"}
+
+// checkSuite keeps every suite private: a folder of internal/test or of an e2e folder.
+func checkSuite(name, imported string, _ bool) string {
+	if !ours(imported) || slices.Contains(rigsAmongSuites, imported) {
+		return ""
+	}
+	for _, folder := range []string{"internal/test/", "/e2e/"} {
+		before, rest, found := strings.Cut(imported, folder)
+		if found && !within(name, before+folder+layer(rest)) {
+			return "nothing outside a suite imports it: move what is shared to internal/testrig"
+		}
+	}
+	return ""
+}
+
 func TestInternalHasOnlyItsFloors(t *testing.T) {
 	for _, name := range load(t).names() {
 		if entry := entryOf(name); entry != "" && !withinAny(name, testFolders) && floors[entry] == 0 {

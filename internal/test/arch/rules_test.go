@@ -130,14 +130,14 @@ func check(g graph) []string {
 		}
 		p := g[name]
 		for _, imported := range slices.Sorted(maps.Keys(p.imports)) {
-			for _, rule := range []func(string, string, bool) string{checkArrow, checkOnly, checkProtocol, checkFloors, checkServerOrder, checkTestOnly, checkHome} {
+			for _, rule := range []func(string, string, bool) string{checkArrow, checkOnly, checkProtocol, checkFloors, checkServerOrder, checkTestOnly, checkSuite, checkHome} {
 				if broken := rule(name, imported, false); broken != "" {
 					report("%s imports %s (%s): %s", name, imported, p.imports[imported], broken)
 				}
 			}
 		}
 		for _, imported := range slices.Sorted(maps.Keys(p.testImports)) {
-			for _, rule := range []func(string, string, bool) string{checkArrow, checkHome} {
+			for _, rule := range []func(string, string, bool) string{checkArrow, checkSuite, checkHome} {
 				if broken := rule(name, imported, true); broken != "" {
 					report("tests of %s import %s (%s): %s", name, imported, p.testImports[imported], broken)
 				}

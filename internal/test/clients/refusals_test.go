@@ -328,7 +328,7 @@ func TestAnEmptyStreamIsNotAnOldRelay(t *testing.T) {
 // R3365
 func TestAskFailsOnARelayThatRoutesNoCommands(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {
-		relay, err := process.StartRelay(program, []string{"serve"}, "HOME="+team.home, "SLUICE_DATA="+t.TempDir())
+		relay, err := process.StartRelay(process.RelayCommand(program, []string{"serve"}, "HOME="+team.home, "SLUICE_DATA="+t.TempDir()))
 		must(t, err)
 		t.Cleanup(relay.Kill)
 		team.plain = relay.Addr

@@ -43,7 +43,7 @@ func newTeam(t *testing.T, client string, command []string) *team {
 // start starts the relay. The settings win over those of init.
 func (m *team) start(settings ...string) {
 	m.t.Helper()
-	relay, err := process.StartRelay(m.program, []string{"serve"}, slices.Concat(machine.settings, m.own, settings)...)
+	relay, err := process.StartRelay(process.RelayCommand(m.program, []string{"serve"}, slices.Concat(machine.settings, m.own, settings)...))
 	must(m.t, err)
 	m.t.Cleanup(relay.Kill)
 	m.relay = relay

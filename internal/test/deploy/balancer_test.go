@@ -26,7 +26,7 @@ func TestHAProxySendsThePROXYProtocol(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			e := startEdge(t, "SLUICE_PROXY_PROTOCOL=tls", "SLUICE_TRUSTED_PROXIES=127.0.0.1", "SLUICE_MAX_CONNS_PER_IP=2")
-			f := e.fixture
+			f := e.deployment
 			f.proxy = startProxy(t, haproxyTCP, e.relay.TLSAddr(), " send-proxy-v2 ", " "+version+" ")
 			f.proxy.caFile = e.caFile
 			poll.Until(t, "a health check", func() bool { return strings.Contains(f.proxy.logged(t), "Health check") })

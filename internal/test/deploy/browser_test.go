@@ -141,7 +141,7 @@ func returnsAfter(t *testing.T, p *page, kind proxyKind, stop string) {
 		settings = append(settings, "SLUICE_DRAIN=3s") // the first pages retry within it
 	}
 	old := testrelay.SpawnKilled(t, settings...)
-	f := &fixture{t: t, back: "127.0.0.1:" + port}
+	f := &deployment{t: t, back: "127.0.0.1:" + port}
 	base := "https://" + startProxy(t, kind, f.back).addr
 	sources := make([]*eventSource, 8)
 	for i := range sources {

@@ -19,7 +19,7 @@ const tokenHeader = "Authorization: Bearer " + testToken
 
 // startNodes runs three relays that serve only AEP, a fourth for the other
 // surfaces, and HAProxy with its cluster lines enabled.
-func startNodes(t *testing.T, settings ...string) (other *fixture, nodes []*fixture) {
+func startNodes(t *testing.T, settings ...string) (other *deployment, nodes []*deployment) {
 	pairs := []string{"#cluster ", ""}
 	for i := range 3 {
 		nodes = append(nodes, startRelay(t, append([]string{"SLUICE_SURFACES=aep"}, settings...)...))

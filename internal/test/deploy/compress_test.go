@@ -89,7 +89,7 @@ func eachRoute(t *testing.T, clients ...inflater) {
 // inflateAll lets the clients join between bursts of random size and leaves
 // their output unread. Then each must have every event, get single events
 // without waiting for more, and see a clean end.
-func inflateAll(t *testing.T, f *fixture, clients []inflater) {
+func inflateAll(t *testing.T, f *deployment, clients []inflater) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -116,7 +116,7 @@ func inflateAll(t *testing.T, f *fixture, clients []inflater) {
 	for _, n := range []int{1, 8, 1} {
 		wantTexts(t, readers, publish(n, 500)...)
 	}
-	go func() { _ = f.shutdown() }() // the fixture reports its error
+	go func() { _ = f.shutdown() }() // the deployment reports its error
 	wantTexts(t, readers, cleanEnd)
 }
 

@@ -106,7 +106,7 @@ func seesAllThroughKills(t *testing.T, overlap bool, log string) {
 			for n := first; n < first+7; n++ {
 				want = append(want, event(fmt.Sprint("s", n%sessions), uint64(n/sessions)))
 			}
-			(&fixture{t: t, back: addr}).post(want[first:]...)
+			(&deployment{t: t, back: addr}).post(want[first:]...)
 		}
 	}
 
@@ -130,7 +130,7 @@ func seesAllThroughKills(t *testing.T, overlap bool, log string) {
 			t.Fatalf("the page has %d of %d events, and after the first %d: %.400s", len(got), len(want), same, strings.Join(got[same:], "\n"))
 		}
 	}
-	poll.Until(t, "the page to connect", func() bool { return (&fixture{t: t, back: addrs[0]}).subscribers() == 1 })
+	poll.Until(t, "the page to connect", func() bool { return (&deployment{t: t, back: addrs[0]}).subscribers() == 1 })
 
 	for i, next := range addrs[1:] {
 		publish(addrs[i], 2) // most sessions begin while the page is away

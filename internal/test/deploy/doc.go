@@ -19,7 +19,7 @@
 // TestBrowserAdminPage uses the operator's page through Playwright.
 // The TestBrowserCursor tests kill the relays that a page with a cursor reads from.
 //
-// Thread rule: a fixture belongs to its test; tests run in parallel, each with
+// Thread rule: a deployment belongs to its test; tests run in parallel, each with
 // a relay and a proxy of its own.
 //
 // Specification: the AEP 0.1 relay contract, sections 2, 11, 12, 15 and 16.

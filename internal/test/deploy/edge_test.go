@@ -18,7 +18,7 @@ import (
 
 // edge is a relay that terminates TLS itself, at front.
 type edge struct {
-	*fixture
+	*deployment
 	caFile string
 }
 
@@ -30,7 +30,7 @@ func startEdge(t *testing.T, settings ...string) *edge {
 	if err := os.WriteFile(e.caFile, ca.PEM, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	e.fixture = startRelay(t, append(settings, "SLUICE_TLS_CERT="+cert, "SLUICE_TLS_KEY="+key, "SLUICE_TLS_PORT=0")...)
+	e.deployment = startRelay(t, append(settings, "SLUICE_TLS_CERT="+cert, "SLUICE_TLS_KEY="+key, "SLUICE_TLS_PORT=0")...)
 	e.front = e.relay.TLSAddr()
 	return e
 }
@@ -191,7 +191,7 @@ func TestBrowserAtTheEdge(t *testing.T) {
 		t.Run("compression "+compress, func(t *testing.T) {
 			e := startEdge(t, "SLUICE_COMPRESS="+compress)
 			p.wantFetch(t, "https://"+e.front+"/.well-known/aep?access_token="+testToken, nil, 200, `"0.1"`)
-			inflateAll(t, e.fixture, []inflater{p.inflater("listen", "https://%s"+gzipTarget), p.inflater("follow", "wss://%s"+socketTarget)})
+			inflateAll(t, e.deployment, []inflater{p.inflater("listen", "https://%s"+gzipTarget), p.inflater("follow", "wss://%s"+socketTarget)})
 		})
 	}
 }

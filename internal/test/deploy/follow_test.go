@@ -32,7 +32,7 @@ func TestFollowThroughRestart(t *testing.T) {
 			go func() { done <- follow.Follow(ctx, follow.Options{Relay: relay, Socket: socket, All: true}, got) }()
 
 			seq := uint64(0)
-			post := func(f *fixture) {
+			post := func(f *deployment) {
 				for range 50 {
 					f.post(relaytest.Event{ID: fmt.Sprint("e", seq), Session: "s", Seq: seq}.JSON())
 					seq++

@@ -91,7 +91,7 @@ func TestTooLargeIsReadable(t *testing.T) {
 	})
 }
 
-func wantTooLarge(t *testing.T, f *fixture, name, request string) {
+func wantTooLarge(t *testing.T, f *deployment, name, request string) {
 	t.Helper()
 	c, err := relaytest.Dial(f.front)
 	if err != nil {

@@ -51,7 +51,7 @@ func TestEventsComeOneByOneWithoutTLS(t *testing.T) {
 	eachProxy(t, func(t *testing.T, kind proxyKind) { oneByOne(t, startPlain(t, kind)) })
 }
 
-func oneByOne(t *testing.T, f *fixture) {
+func oneByOne(t *testing.T, f *deployment) {
 	t.Helper()
 	s := f.live()
 	var took [50]time.Duration

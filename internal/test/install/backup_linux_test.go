@@ -35,7 +35,7 @@ func TestFirstReleaseRunsTheBackupBeforeAnUpgrade(t *testing.T) {
 	program, root := released.Program(t, released.V100), t.TempDir()
 	data := filepath.Join(root, "var/lib/sluice")
 	sh(t, root, "mkdir -p etc/sluice var/lib/sluice")
-	relay, err := process.StartRelay(program, []string{"serve"}, "SLUICE_SURFACES=aep", "SLUICE_HISTORY=16MiB", "SLUICE_DATA="+data)
+	relay, err := process.StartRelay(process.RelayCommand(program, []string{"serve"}, "SLUICE_SURFACES=aep", "SLUICE_HISTORY=16MiB", "SLUICE_DATA="+data))
 	fixture.NoError(t, err)
 	defer relay.Kill()
 

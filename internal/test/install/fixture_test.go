@@ -65,7 +65,7 @@ func taggedRepository(t *testing.T) string {
 func checkProgram(t *testing.T, program, version string, env ...string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	relay, err := process.StartRelay(program, []string{"serve"}, env...)
+	relay, err := process.StartRelay(process.RelayCommand(program, []string{"serve"}, env...))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,7 +51,7 @@ func inGroup(t *testing.T, args ...string) []string {
 // start starts a relay. When the test ends, it must serve again, and stop cleanly.
 func start(t *testing.T, env ...string) *relay {
 	env = append(env, "AEP_TOKEN="+token, "SLUICE_SURFACES=aep", "SLUICE_DATA="+t.TempDir(), "GOMEMLIMIT=", "GOGC=")
-	p, err := process.StartRelay("sh", inGroup(t, "serve"), env...)
+	p, err := process.StartRelay(process.RelayCommand("sh", inGroup(t, "serve"), env...))
 	fixture.NoError(t, err)
 	t.Cleanup(p.Kill)
 	r := &relay{Relay: p, t: t}

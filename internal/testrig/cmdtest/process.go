@@ -75,8 +75,8 @@ type Relay struct {
 	Addr string
 }
 
-// Serve starts a relay with settings as NAME=value, by default on a free port and
-// without an admin listener. The relay is killed when the test ends.
+// Serve calls testrelay.Run for "sluice serve", with settings as NAME=value, by
+// default on a free port and without an admin listener.
 func Serve(tb testing.TB, settings ...string) *Relay {
 	tb.Helper()
 	return ServeAfter(tb, "", settings...)
@@ -87,9 +87,7 @@ func ServeAfter(tb testing.TB, setup string, settings ...string) *Relay {
 	tb.Helper()
 	settings = append([]string{"AEP_PORT=0", "AEP_HOST=127.0.0.1", "SLUICE_ADMIN=off"}, settings...)
 	cmd := command(tb.Context(), tb, settings, "/bin/sh", "-c", setup+` exec "$0" serve`, Binary(tb))
-	r, err := process.StartRelayCommand(cmd)
-	must(tb, err)
-	tb.Cleanup(r.Kill)
+	r := testrelay.Run(tb, cmd)
 	return &Relay{Process: r.Process, Addr: r.Addr}
 }
 

@@ -3,12 +3,13 @@
 // or killing it.
 //
 // A [Process] is any server: a relay, a rival or a proxy. A [Relay] also knows
-// the addresses that the relay announced, and reads its metrics. Most callers
-// need only [StartRelay].
+// the addresses that the relay announced, and reads its metrics. [StartRelay] is
+// the one way to start a relay in a process. Tests usually call it through
+// testrelay.Run, which also ends the relay with the test.
 //
 // It never imports a package of the relay, so it can run any version of the
-// program. It never imports testing: it returns errors, and packages testrelay
-// and cmdtest turn them into failed tests.
+// program. It never imports testing: it returns errors, and package testrelay
+// turns them into failed tests.
 //
 // Thread rule: any goroutine may use a Process or a Relay.
 //

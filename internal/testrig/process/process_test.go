@@ -26,11 +26,11 @@ func shell(t *testing.T, script string) *Process {
 
 func TestStartRelayFindsTheAddresses(t *testing.T) {
 	t.Setenv("AEP_TOKEN", "inherited")
-	r, err := StartRelay("sh", []string{"-c", announce + `
+	r, err := StartRelay(RelayCommand("sh", []string{"-c", announce + `
 		echo "aep-relay listening with TLS on 127.0.0.1:2"
 		echo "token=$AEP_TOKEN port=$AEP_PORT" >&2
 		echo 'level=INFO msg="admin listener" addr=127.0.0.1:3' >&2
-		exec sleep 600`}, "SLUICE_TLS_PORT=0", "AEP_PORT=1")
+		exec sleep 600`}, "SLUICE_TLS_PORT=0", "AEP_PORT=1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,13 +43,24 @@ func TestStartRelayFindsTheAddresses(t *testing.T) {
 	}
 }
 
+func TestStartRelayWaitsForNoAdminListenerThatIsOff(t *testing.T) {
+	r, err := StartRelay(RelayCommand("sh", []string{"-c", announce + "exec sleep 600"}, "SLUICE_ADMIN=off"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Kill()
+	if r.Addr != "127.0.0.1:1" || r.Admin != "" {
+		t.Errorf("the addresses are %q and %q", r.Addr, r.Admin)
+	}
+}
+
 func TestStartRelayNamesTheCauseOfAFailure(t *testing.T) {
 	for script, want := range map[string]string{
 		"printf 'port taken' >&2; exit 1": "port taken",
 		"echo hello; exec sleep 600":      `"hello" does not begin with`,
 		announce:                          "no admin listener",
 	} {
-		_, err := StartRelay("sh", []string{"-c", script})
+		_, err := StartRelay(RelayCommand("sh", []string{"-c", script}))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", script, err, want)
 		}

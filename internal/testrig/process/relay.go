@@ -16,7 +16,7 @@ type Relay struct {
 	*Process
 	Addr    string // host:port of the relay
 	TLSAddr string // host:port of its TLS listener, if SLUICE_TLS_PORT was given
-	Admin   string // host:port of its admin listener; StartRelayCommand leaves it empty
+	Admin   string // host:port of its admin listener, if SLUICE_ADMIN was given
 }
 
 // settingPrefixes match the relay's variables.
@@ -33,24 +33,28 @@ func Command(name string, args []string, env ...string) *exec.Cmd {
 	return cmd
 }
 
-// StartRelay runs a [Command] as a relay, and waits until the relay and its admin
-// listener are ready. By default both use free ports on 127.0.0.1. The caller
-// must stop or kill it.
-func StartRelay(name string, args []string, env ...string) (*Relay, error) {
-	return StartWithAdmin(RelayCommand(name, args, env...))
-}
-
-// RelayCommand prepares the command of [StartRelay].
+// RelayCommand is a [Command] whose relay and admin listener use free ports on
+// 127.0.0.1, unless env says otherwise.
 func RelayCommand(name string, args []string, env ...string) *exec.Cmd {
 	defaults := []string{"AEP_HOST=127.0.0.1", "AEP_PORT=0", "SLUICE_ADMIN=127.0.0.1:0"}
 	return Command(name, args, append(defaults, env...)...)
 }
 
-// StartWithAdmin is like StartRelay for a command that the caller has prepared.
-func StartWithAdmin(cmd *exec.Cmd) (*Relay, error) {
-	r, err := StartRelayCommand(cmd)
+// StartRelay starts cmd, and waits until the relay has announced its listeners. It
+// expects a TLS listener and an admin listener only if cmd.Env asks for them. The
+// caller must stop or kill the relay.
+func StartRelay(cmd *exec.Cmd) (*Relay, error) {
+	p, err := Start(cmd)
 	if err != nil {
 		return nil, err
+	}
+	r := &Relay{Process: p}
+	r.Addr, r.TLSAddr, err = ReadAddrs(p.ReadLine, variable(cmd, "SLUICE_TLS_PORT") != "")
+	if err != nil {
+		return nil, r.abandon(err)
+	}
+	if admin := variable(cmd, "SLUICE_ADMIN"); admin == "" || admin == "off" {
+		return r, nil
 	}
 	poll.Within(patience, func() bool { return r.log.adminAddr() != "" || !r.Alive() })
 	r.Admin = r.log.adminAddr()
@@ -60,20 +64,14 @@ func StartWithAdmin(cmd *exec.Cmd) (*Relay, error) {
 	return r, nil
 }
 
-// StartRelayCommand is like StartWithAdmin, but does not wait for an admin
-// listener.
-func StartRelayCommand(cmd *exec.Cmd) (*Relay, error) {
-	p, err := Start(cmd)
-	if err != nil {
-		return nil, err
+// variable returns the value that cmd.Env gives to name. The last one counts.
+func variable(cmd *exec.Cmd, name string) string {
+	for _, pair := range slices.Backward(cmd.Env) {
+		if value, found := strings.CutPrefix(pair, name+"="); found {
+			return value
+		}
 	}
-	r := &Relay{Process: p}
-	withTLS := slices.ContainsFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, "SLUICE_TLS_PORT=") })
-	r.Addr, r.TLSAddr, err = ReadAddrs(p.ReadLine, withTLS)
-	if err != nil {
-		return nil, r.abandon(err)
-	}
-	return r, nil
+	return ""
 }
 
 // abandon kills a relay that is not ready, and returns the cause with its log.

@@ -39,13 +39,11 @@ func Build(program string) error {
 	return nil
 }
 
-// Exec is like process.StartRelay, but kills the relay when the test ends. Under
-// package overtls, Addr is the TLS listener.
+// Exec calls [Run] for a built program, with settings as NAME=value. Under package
+// overtls, Addr is the TLS listener.
 func Exec(tb testing.TB, name string, args []string, settings ...string) *process.Relay {
 	tb.Helper()
-	p, err := process.StartRelay(name, args, append(overtls.Settings(tb), settings...)...)
-	must(tb, err)
-	tb.Cleanup(p.Kill)
+	p := Run(tb, process.RelayCommand(name, args, append(overtls.Settings(tb), settings...)...))
 	p.Addr = overtls.Addr(tb, p.Addr, p.TLSAddr)
 	return p
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"os/exec"
 	"os/signal"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -45,52 +45,39 @@ func Serve() int {
 // relay when it is run.
 func Environ() string { return asRelay + "=1" }
 
-// Spawn starts a relay process with settings as NAME=value, like process.StartRelay.
-// The caller must stop it.
-func Spawn(settings ...string) (*process.Relay, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	return process.StartRelay(self, nil, append([]string{Environ()}, settings...)...)
-}
-
-// SpawnKilled is Spawn for a relay that is killed when the test ends.
-func SpawnKilled(tb testing.TB, settings ...string) *process.Relay {
+// Run is process.StartRelay for a test: it fails the test if the relay does not
+// start, and kills the relay when the test ends.
+func Run(tb testing.TB, cmd *exec.Cmd) *process.Relay {
 	tb.Helper()
-	p, err := Spawn(settings...)
+	p, err := process.StartRelay(cmd)
 	must(tb, err)
 	tb.Cleanup(p.Kill)
 	return p
 }
 
-// Start starts an in-process relay that discards its log. Unless settings
-// (NAME=value) say otherwise, it uses a free port on 127.0.0.1 and has no admin
-// listener. The caller must Stop it.
-func Start(tb testing.TB, settings ...string) *relay.Relay {
+// SpawnKilled calls [Run] for the test binary, with settings as NAME=value.
+func SpawnKilled(tb testing.TB, settings ...string) *process.Relay {
 	tb.Helper()
-	env := map[string]string{"AEP_PORT": "0", "AEP_HOST": "127.0.0.1", "SLUICE_ADMIN": "off"}
-	for _, setting := range settings {
-		name, value, _ := strings.Cut(setting, "=")
-		env[name] = value
-	}
-	cfg, err := config.FromMap(env)
+	cmd, err := selfCommand(settings)
 	must(tb, err)
-	r, err := relay.New(cfg, slog.New(slog.DiscardHandler), "test")
-	must(tb, err)
-	if err := r.Start(); err != nil {
-		tb.Fatal(err)
-	}
-	return r
+	return Run(tb, cmd)
 }
 
-// Stop shuts a relay down gracefully, or fails the test. A second call does
-// nothing (R464).
-func Stop(tb testing.TB, r *relay.Relay) {
-	tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	if err := r.Shutdown(ctx); err != nil {
-		tb.Errorf("R464: Shutdown: %v", err)
+// Spawn is SpawnKilled for a caller that handles the error and stops the relay
+// itself, such as a benchmark.
+func Spawn(settings ...string) (*process.Relay, error) {
+	cmd, err := selfCommand(settings)
+	if err != nil {
+		return nil, err
 	}
+	return process.StartRelay(cmd)
+}
+
+// selfCommand prepares the test binary as a relay.
+func selfCommand(settings []string) (*exec.Cmd, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	return process.RelayCommand(self, nil, append([]string{Environ()}, settings...)...), nil
 }

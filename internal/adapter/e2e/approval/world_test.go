@@ -88,8 +88,8 @@ func newWorld(t *testing.T, random *rand.Rand, s setup) *world {
 		"SLUICE_HISTORY=" + history, "SLUICE_HISTORY_SYNC=off", "SLUICE_DATA=" + t.TempDir(), fmt.Sprint("AEP_BUFFER=", bufferEvents),
 	}
 	if s.relay == "" {
-		relay := testrelay.Start(t, settings...)
-		t.Cleanup(func() { testrelay.Stop(t, relay) })
+		relay := fixture.StartUnchecked(t, settings...)
+		t.Cleanup(func() { fixture.Stop(t, relay) })
 		w.addr = relay.Addr()
 	} else {
 		w.addr = testrelay.Exec(t, s.relay, []string{"serve"}, settings...).Addr

@@ -15,9 +15,9 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // patience is how long a test waits for what must come. It is only used up
@@ -30,8 +30,8 @@ const testToken = "t0ken-SECRET123"
 // ends.
 func startRelay(t *testing.T, token string) (addr string, stop func()) {
 	t.Helper()
-	r := testrelay.Start(t, "AEP_TOKEN="+token)
-	stop = func() { testrelay.Stop(t, r) }
+	r := fixture.StartUnchecked(t, "AEP_TOKEN="+token)
+	stop = func() { fixture.Stop(t, r) }
 	t.Cleanup(stop)
 	return r.Addr(), stop
 }

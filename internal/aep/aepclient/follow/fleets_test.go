@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	publisher "github.com/sluice-relay/sluice/internal/aep/aepclient/publish"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -22,11 +23,11 @@ import (
 // name and the same source.
 func TestFleetsShareASessionName(t *testing.T) {
 	for _, o := range []Options{{Once: true}, {All: true}, {All: true, Socket: true}} {
-		r := testrelay.Start(t, "AEP_TOKEN=plain", testrelay.Access(t, `grant = [
+		r := fixture.StartUnchecked(t, "AEP_TOKEN=plain", testrelay.Access(t, `grant = [
 			{name = "a", token = "a", fleet = "a", may = ["publish"]},
 			{name = "b", token = "b", fleet = "b", may = ["publish"]},
 		]`))
-		t.Cleanup(func() { testrelay.Stop(t, r) })
+		t.Cleanup(func() { fixture.Stop(t, r) })
 		o.Relay, o.State = at(t, r.Addr()), filepath.Join(t.TempDir(), "state")
 		o.Relay.Token = "plain"
 		for _, ids := range [][]string{{"a0", "a1", "a2", "a3"}, {"b0"}, {"a4", "b1", "b2"}, {"a5", "b3", "b4", "b5", "b6"}, {"a6"}} {
@@ -51,11 +52,11 @@ func TestEqualEventsOfTwoFleetsAreNoRepeats(t *testing.T) {
 		{All: true, Socket: true},
 		{Once: true, From: []aep.Position{{Session: "s", Seq: -1}}},
 	} {
-		r := testrelay.Start(t, "AEP_TOKEN=plain", testrelay.Access(t, `grant = [
+		r := fixture.StartUnchecked(t, "AEP_TOKEN=plain", testrelay.Access(t, `grant = [
 			{name = "a", token = "a", fleet = "a", may = ["publish"]},
 			{name = "b", token = "b", fleet = "b", may = ["publish"]},
 		]`))
-		t.Cleanup(func() { testrelay.Stop(t, r) })
+		t.Cleanup(func() { fixture.Stop(t, r) })
 		o.Relay, o.State = at(t, r.Addr()), filepath.Join(t.TempDir(), "state")
 		o.Relay.Token, o.ShowFleet = "plain", true
 		publishAs := func(token string, seqs ...uint64) {

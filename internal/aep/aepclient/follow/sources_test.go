@@ -8,15 +8,15 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // startRelay starts a relay in this process and returns its address.
 func startRelay(t *testing.T) string {
 	t.Helper()
-	r := testrelay.Start(t)
-	t.Cleanup(func() { testrelay.Stop(t, r) })
+	r := fixture.StartUnchecked(t)
+	t.Cleanup(func() { fixture.Stop(t, r) })
 	return r.Addr()
 }
 

@@ -6,16 +6,17 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 func TestGrantRefusesALineOrTheWholeRun(t *testing.T) {
-	r := testrelay.Start(t, testrelay.Access(t, `grant = [
+	r := fixture.StartUnchecked(t, testrelay.Access(t, `grant = [
 		{name = "narrow", token = "narrow", may = ["publish"], filter = '{"session":"mine"}'},
 		{name = "wall", token = "wall", may = ["observe"]},
 	]`))
-	t.Cleanup(func() { testrelay.Stop(t, r) })
+	t.Cleanup(func() { fixture.Stop(t, r) })
 	var input strings.Builder
 	for seq, session := range []string{"mine", "mine", "other", "mine", "mine"} {
 		input.WriteString(relaytest.Event{Session: session, Seq: uint64(seq)}.JSON() + "\n")

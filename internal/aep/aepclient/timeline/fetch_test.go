@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // fetch fetches session s from a relay at an address.
@@ -30,8 +30,8 @@ func fetch(t *testing.T, url, token string) (*Builder, error) {
 // A real relay gives what it holds: with a buffer of 4, the last four events,
 // of this session alone.
 func TestFetchRelay(t *testing.T) {
-	r := testrelay.Start(t, "AEP_TOKEN=secret", "AEP_BUFFER=4")
-	t.Cleanup(func() { testrelay.Stop(t, r) })
+	r := fixture.StartUnchecked(t, "AEP_TOKEN=secret", "AEP_BUFFER=4")
+	t.Cleanup(func() { fixture.Stop(t, r) })
 	url := "http://" + r.Addr()
 	var body strings.Builder
 	for seq := range 6 {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
@@ -100,14 +101,14 @@ func newWorld(t *testing.T, random *rand.Rand, durable bool) *world {
 	if durable {
 		historySize = "16MiB"
 	}
-	w.relay = testrelay.Start(t, "AEP_TOKEN="+w.grants[0].token, "SLUICE_ACCESS="+w.issueTokens(), "SLUICE_SURFACES=aep",
+	w.relay = fixture.StartUnchecked(t, "AEP_TOKEN="+w.grants[0].token, "SLUICE_ACCESS="+w.issueTokens(), "SLUICE_SURFACES=aep",
 		"SLUICE_HISTORY="+historySize, "SLUICE_HISTORY_SYNC=off", "SLUICE_WATCH_TICK=10ms", "SLUICE_DATA="+t.TempDir(),
 		fmt.Sprint("AEP_BUFFER=", bufferEvents), fmt.Sprint("AEP_MAX_SESSIONS=", maxSessions), "AEP_MAX_FROM=10", fmt.Sprint("SLUICE_LOOPS=", 1+w.IntN(3)))
 	t.Cleanup(func() {
 		for _, c := range w.clients {
 			c.conn.Close()
 		}
-		testrelay.Stop(t, w.relay)
+		fixture.Stop(t, w.relay)
 	})
 	return w
 }

@@ -98,7 +98,7 @@ func startRelay(t *testing.T, env []string) string {
 	t.Helper()
 	cmd := exec.Command(need(t, "SLUICE_BIN"), "serve", "--port", "0", "--host", "127.0.0.1", "--admin", "off")
 	cmd.Env = append(append([]string{}, env...), overtls.Settings(t)...) // nil would mean that of the test
-	r, err := process.StartRelayCommand(cmd)
+	r, err := process.StartRelay(cmd)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -233,7 +233,7 @@ func TestAnOlderNodePreventsErasingInCluster(t *testing.T) {
 
 func (n *node) wantNoStart(older string) {
 	n.t.Helper()
-	r, err := process.StartRelay(older, []string{"serve"}, n.settings...)
+	r, err := process.StartRelay(process.RelayCommand(older, []string{"serve"}, n.settings...))
 	if err == nil {
 		r.Kill()
 		n.t.Fatalf("the older release has started:\n%s", r.Tail())

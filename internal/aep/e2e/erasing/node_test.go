@@ -57,7 +57,7 @@ func newNode(t *testing.T, settings ...string) *node {
 
 func (n *node) start(program string) *node {
 	n.t.Helper()
-	r, err := process.StartRelay(program, []string{"serve"}, n.settings...)
+	r, err := process.StartRelay(process.RelayCommand(program, []string{"serve"}, n.settings...))
 	fixture.NoError(n.t, err)
 	n.t.Cleanup(r.Kill)
 	n.Relay = r

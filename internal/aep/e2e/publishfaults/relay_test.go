@@ -36,7 +36,7 @@ func newRelay(t *testing.T, f fault) *relay {
 }
 
 func (r *relay) start() {
-	p, err := process.StartRelay(r.program, []string{"serve"}, r.settings...)
+	p, err := process.StartRelay(process.RelayCommand(r.program, []string{"serve"}, r.settings...))
 	must(r.t, err)
 	r.t.Cleanup(p.Kill)
 	r.running = p

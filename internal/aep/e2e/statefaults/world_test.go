@@ -91,7 +91,7 @@ func (w *world) start(program string) *node {
 	cmd := process.Command(program, []string{"serve"}, w.settings...)
 	cmd.Stderr = &n.log
 	var err error
-	n.Relay, err = process.StartWithAdmin(cmd)
+	n.Relay, err = process.StartRelay(cmd)
 	must(w.t, err)
 	w.t.Cleanup(n.Kill)
 	// The log and the address come through two pipes. This line follows all warnings of the start.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 const (
@@ -167,10 +167,10 @@ type source struct {
 // startSource starts a relay on a directory and a port.
 func startSource(t *testing.T, dir, port string, more ...string) *source {
 	t.Helper()
-	r := testrelay.Start(t, append([]string{
+	r := fixture.StartUnchecked(t, append([]string{
 		"SLUICE_SURFACES=aepws", "SLUICE_DATA=" + dir, "AEP_PORT=" + port, "AEPWS_TOKEN=" + token,
 	}, more...)...)
-	t.Cleanup(func() { testrelay.Stop(t, r) })
+	t.Cleanup(func() { fixture.Stop(t, r) })
 	s := &source{t: t, relay: r}
 	s.open()
 	return s

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -134,7 +135,7 @@ func relayRestarts(t *testing.T, start starter) {
 	c.opened()
 	c.subscribed()
 	c.wantEvents(3, false)
-	testrelay.Stop(t, s.relay)
+	fixture.Stop(t, s.relay)
 	if m := c.want("session.closed"); m.Payload.Reason != "peer_disconnected" {
 		t.Errorf("B43: %+v", m)
 	}

@@ -1,17 +1,14 @@
 package contract
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	codec "github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
@@ -128,15 +125,7 @@ func TestFirehoseDrain(t *testing.T) {
 // an orderly end.
 func TestFirehoseStopWithStalled(t *testing.T) {
 	t.Parallel()
-	log := &relaytest.LogBuffer{}
-	r, err := relay.New(fixture.Config(t, fixture.FirehoseEnv("SLUICE_SEND_BUFFER", "16384", "FIREHOSE_VERIFY", "off")), slog.New(slog.NewTextHandler(log, nil)), "test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := r.Start(); err != nil {
-		t.Fatal(err)
-	}
-	f := &fixture.Relay{Server: r, Addr: fixture.Addr(t, r), Log: log}
+	f := fixture.Start(t, fixture.FirehoseEnv("SLUICE_SEND_BUFFER", "16384", "FIREHOSE_VERIFY", "off"))
 	stuck := f.Follow(t, "", relaytest.WSOptions{RecvBytes: 4096})
 	other := f.Follow(t, "", relaytest.WSOptions{})
 	large := func(seq int64) string {
@@ -155,9 +144,7 @@ func TestFirehoseStopWithStalled(t *testing.T) {
 		}
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(context.Background(), poll.Patience)
-	defer cancel()
-	if err := r.Shutdown(ctx); err != nil {
+	if err := f.Shutdown(); err != nil {
 		t.Errorf("Shutdown with one that reads nothing: %v", err)
 	}
 	if took := time.Since(began); took < 4*time.Second || took > 20*time.Second {

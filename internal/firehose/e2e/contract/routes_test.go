@@ -5,7 +5,6 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
@@ -160,18 +158,10 @@ func TestFirehoseOperator(t *testing.T) {
 // cannot be recorded.
 func TestFirehoseHealth(t *testing.T) {
 	data := t.TempDir()
-	f := &fixture.Relay{Log: &relaytest.LogBuffer{}} // errors are logged here
-	r, err := relay.New(fixture.Config(t, map[string]string{
+	f := fixture.Start(t, map[string]string{
 		"SLUICE_SURFACES": "firehose", "FIREHOSE_PUBLISH_TOKEN": fixture.PublishSecret, "FIREHOSE_SEQ_RESERVE": "1", "SLUICE_DATA": data,
-	}), slog.New(slog.NewTextHandler(f.Log, nil)), "test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := r.Start(); err != nil {
-		t.Fatal(err)
-	}
-	f.Server, f.Addr = r, fixture.Addr(t, r)
-	defer func() { _ = f.Shutdown() }() // the state is gone
+	})
+	f.AllowErrors() // the test takes the database away
 	health := func(status int, body string) {
 		t.Helper()
 		if r := f.Do(t, "GET", f.Request("GET", "/xrpc/_health")); r.Status != status || string(r.Body) != body {

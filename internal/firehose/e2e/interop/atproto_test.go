@@ -3,6 +3,7 @@ package interop
 import (
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -246,16 +247,16 @@ func TestAtprotoGoesOnAfterAGap(t *testing.T) {
 	v, port := readVectors(t), testrelay.FixedPort(t)
 	origin := startIn(t, t.TempDir(), port, 1)
 	link := nodetest.StartProxy(t, origin.addr)
-	edge := testrelay.Start(t, "SLUICE_SURFACES=firehose", "SLUICE_DATA="+t.TempDir(), "FIREHOSE_SEQ_FLOOR=1",
+	edge := fixture.StartUnchecked(t, "SLUICE_SURFACES=firehose", "SLUICE_DATA="+t.TempDir(), "FIREHOSE_SEQ_FLOOR=1",
 		"FIREHOSE_UPSTREAMS="+link.URL())
-	t.Cleanup(func() { testrelay.Stop(t, edge) })
+	t.Cleanup(func() { fixture.Stop(t, edge) })
 	p := nodetest.StartProxy(t, edge.Addr())
 	a := startAtproto(t, v, p.URL(), noCursor, v.Signer.DIDKey)
 	p.Await(t, 1)
 	link.Await(t, 1)
 	a.want(origin.publishAll([]vector{v.named(t, "identity-with-handle")}))
 
-	testrelay.Stop(t, origin.relay)
+	fixture.Stop(t, origin.relay)
 	origin = startIn(t, t.TempDir(), port, 1000) // its state is lost
 	if info := a.take("message").Message; info["name"] != "OutdatedCursor" {
 		t.Fatalf("F72: %v", info)

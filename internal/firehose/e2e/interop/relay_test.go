@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
@@ -37,11 +38,11 @@ func startSource(t *testing.T, floor int64) *source {
 func startIn(t *testing.T, dir, port string, floor int64) *source {
 	t.Helper()
 	clients.Modules(t) // before anything is started
-	r := testrelay.Start(
+	r := fixture.StartUnchecked(
 		t, "SLUICE_SURFACES=firehose", "SLUICE_DATA="+dir, "AEP_PORT="+port,
 		"FIREHOSE_PUBLISH_TOKEN="+publishToken, "FIREHOSE_SEQ_FLOOR="+strconv.FormatInt(floor, 10),
 	)
-	t.Cleanup(func() { testrelay.Stop(t, r) })
+	t.Cleanup(func() { fixture.Stop(t, r) })
 	return &source{t: t, relay: r, addr: r.Addr(), next: floor}
 }
 

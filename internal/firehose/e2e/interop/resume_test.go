@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // breaks is how a client is followed over broken connections.
@@ -64,7 +64,7 @@ func restart(t *testing.T, s *source, dir string) *source {
 	if err != nil {
 		t.Fatal(err)
 	}
-	testrelay.Stop(t, s.relay)
+	fixture.Stop(t, s.relay)
 	again := startIn(t, dir, port, 1)
 	again.next = s.next
 	return again

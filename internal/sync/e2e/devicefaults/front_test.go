@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 // answer is a response that was read to its end.
@@ -67,7 +67,7 @@ func (f *front) url() string { return f.server.URL }
 func (f *front) start(more ...string) {
 	f.t.Helper()
 	settings := append([]string{"SLUICE_SURFACES=sync", "SLUICE_DATA=" + f.dir, "SLUICE_LOOPS=2", "SYNC_ADMIN_TOKEN=" + adminToken}, f.settings...)
-	f.relay = testrelay.Start(f.t, append(settings, more...)...)
+	f.relay = fixture.StartUnchecked(f.t, append(settings, more...)...)
 	addr := f.relay.Addr()
 	f.addr.Store(&addr)
 }
@@ -80,7 +80,7 @@ func (f *front) stop() {
 	f.addr.Store(nil)
 	f.http.CloseIdleConnections()
 	if f.relay != nil {
-		testrelay.Stop(f.t, f.relay)
+		fixture.Stop(f.t, f.relay)
 	}
 	f.relay = nil
 }

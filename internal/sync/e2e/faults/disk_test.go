@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/testrig/sealed"
 	"github.com/sluice-relay/sluice/internal/testrig/smalldisk"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -185,7 +185,7 @@ func TestLockedDatabase(t *testing.T) {
 	unlock := lockDatabase(t, filepath.Join(dir, "sync.db"))
 	answered := make(chan string, 1)
 	go func() { answered <- pushPlainly(a, owner, event(owner, "e2", "", "x")) }()
-	aep := faults.NewPublisher(p.Addr, "beside-the-lock")
+	aep := sealed.NewPublisher(p.Addr, "beside-the-lock")
 	defer aep.Close()
 	during := 0
 	var got string

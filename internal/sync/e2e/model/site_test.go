@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/overtls"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
@@ -90,7 +91,7 @@ func (s *site) start(more ...string) {
 		}
 		s.process, addr = p, overtls.Addr(s.t, p.Addr, p.TLSAddr)
 	} else {
-		s.relay = testrelay.Start(s.t, settings...)
+		s.relay = fixture.StartUnchecked(s.t, settings...)
 		addr = overtls.Addr(s.t, s.relay.Addr(), s.relay.TLSAddr())
 	}
 	s.addr.Store(&addr)
@@ -102,7 +103,7 @@ func (s *site) stop() {
 	s.addr.Store(nil)
 	s.http.CloseIdleConnections()
 	if s.relay != nil {
-		testrelay.Stop(s.t, s.relay)
+		fixture.Stop(s.t, s.relay)
 	}
 	if s.process != nil {
 		if err := s.process.Stop(); err != nil {

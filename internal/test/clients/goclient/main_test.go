@@ -5,15 +5,15 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/client"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
 
 const token = "a-token-for-the-go-client"
 
 // startRelay returns the address of a relay in this process.
 func startRelay(t *testing.T) string {
-	r := testrelay.Start(t, "AEP_TOKEN="+token)
-	t.Cleanup(func() { testrelay.Stop(t, r) })
+	r := fixture.StartUnchecked(t, "AEP_TOKEN="+token)
+	t.Cleanup(func() { fixture.Stop(t, r) })
 	return "http://" + r.Addr()
 }
 

@@ -11,16 +11,16 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // testToken is the token of every relay here, as a relay behind a proxy needs
 // one. No log may show it.
 const testToken = "t0ken-SECRET123"
 
-// fixture is a relay behind a proxy.
-type fixture struct {
+// deployment is a relay behind a proxy.
+type deployment struct {
 	t     *testing.T
 	relay *relay.Relay
 	proxy *proxy
@@ -33,7 +33,7 @@ type fixture struct {
 
 // start runs a relay with a token on loopback, as docs/reference/operations.md has it,
 // with further settings ("NAME=value"), and a proxy in front.
-func start(t *testing.T, kind proxyKind, settings ...string) *fixture {
+func start(t *testing.T, kind proxyKind, settings ...string) *deployment {
 	t.Helper()
 	f := startRelay(t, settings...)
 	f.proxy = startProxy(t, kind, f.back)
@@ -42,7 +42,7 @@ func start(t *testing.T, kind proxyKind, settings ...string) *fixture {
 }
 
 // startPlain is start with a proxy that speaks no TLS.
-func startPlain(t *testing.T, kind proxyKind) *fixture {
+func startPlain(t *testing.T, kind proxyKind) *deployment {
 	t.Helper()
 	f := startRelay(t)
 	f.proxy = startProxy(t, kind, f.back, kind.plain...)
@@ -50,10 +50,10 @@ func startPlain(t *testing.T, kind proxyKind) *fixture {
 	return f
 }
 
-func startRelay(t *testing.T, settings ...string) *fixture {
+func startRelay(t *testing.T, settings ...string) *deployment {
 	t.Helper()
-	r := testrelay.Start(t, append([]string{"AEP_TOKEN=" + testToken}, settings...)...)
-	f := &fixture{t: t, relay: r, back: r.Addr()}
+	r := fixture.StartUnchecked(t, append([]string{"AEP_TOKEN=" + testToken}, settings...)...)
+	f := &deployment{t: t, relay: r, back: r.Addr()}
 	t.Cleanup(func() {
 		if err := f.shutdown(); err != nil {
 			t.Errorf("R464: Shutdown: %v", err)
@@ -63,7 +63,7 @@ func startRelay(t *testing.T, settings ...string) *fixture {
 }
 
 // shutdown stops the relay once, as SIGTERM does.
-func (f *fixture) shutdown() error {
+func (f *deployment) shutdown() error {
 	f.stopOnce.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
@@ -73,7 +73,7 @@ func (f *fixture) shutdown() error {
 }
 
 // stream opens a stream through the proxy, or at addr when that is given.
-func (f *fixture) stream(target string, addr ...string) *relaytest.Stream {
+func (f *deployment) stream(target string, addr ...string) *relaytest.Stream {
 	f.t.Helper()
 	s := f.ask(target, addr...)
 	if s.Response.Status != http.StatusOK {
@@ -83,7 +83,7 @@ func (f *fixture) stream(target string, addr ...string) *relaytest.Stream {
 }
 
 // ask is stream for an answer of any status.
-func (f *fixture) ask(target string, addr ...string) *relaytest.Stream {
+func (f *deployment) ask(target string, addr ...string) *relaytest.Stream {
 	f.t.Helper()
 	s, err := relaytest.OpenStream(append(addr, f.front)[0], target, relaytest.StreamOptions{Token: testToken})
 	if err != nil {
@@ -94,7 +94,7 @@ func (f *fixture) ask(target string, addr ...string) *relaytest.Stream {
 }
 
 // live opens a live stream and reads its first block.
-func (f *fixture) live(addr ...string) *relaytest.Stream {
+func (f *deployment) live(addr ...string) *relaytest.Stream {
 	f.t.Helper()
 	s := f.stream("/stream", addr...)
 	f.block(s, ": open ")
@@ -103,7 +103,7 @@ func (f *fixture) live(addr ...string) *relaytest.Stream {
 
 // block returns the next block, which must begin with prefix once the field
 // retry is left out of account.
-func (f *fixture) block(s *relaytest.Stream, prefix string) relaytest.Block {
+func (f *deployment) block(s *relaytest.Stream, prefix string) relaytest.Block {
 	f.t.Helper()
 	b, err := s.Next(patience)
 	if err != nil {
@@ -119,7 +119,7 @@ func (f *fixture) block(s *relaytest.Stream, prefix string) relaytest.Block {
 }
 
 // socket opens a WebSocket through the proxy, says hello and reads the answer.
-func (f *fixture) socket() *relaytest.WS {
+func (f *deployment) socket() *relaytest.WS {
 	f.t.Helper()
 	w, err := relaytest.DialWS(f.front, "/socket", relaytest.WSOptions{Token: testToken})
 	if err != nil {
@@ -131,7 +131,7 @@ func (f *fixture) socket() *relaytest.WS {
 	return w
 }
 
-func (f *fixture) send(w *relaytest.WS, text string) {
+func (f *deployment) send(w *relaytest.WS, text string) {
 	f.t.Helper()
 	if err := w.SendText(text); err != nil {
 		f.t.Fatal(err)
@@ -139,7 +139,7 @@ func (f *fixture) send(w *relaytest.WS, text string) {
 }
 
 // frame returns the next text message, which must be of type typ.
-func (f *fixture) frame(w *relaytest.WS, typ string) string {
+func (f *deployment) frame(w *relaytest.WS, typ string) string {
 	f.t.Helper()
 	m := f.message(w)
 	e, err := relaytest.ParseEnvelope(string(m.Data))
@@ -149,7 +149,7 @@ func (f *fixture) frame(w *relaytest.WS, typ string) string {
 	return string(m.Data)
 }
 
-func (f *fixture) message(w *relaytest.WS) relaytest.Message {
+func (f *deployment) message(w *relaytest.WS) relaytest.Message {
 	f.t.Helper()
 	m, err := w.Next(patience)
 	if err != nil {
@@ -165,7 +165,7 @@ func postHead(contentType string) string {
 }
 
 // post publishes events to the relay itself.
-func (f *fixture) post(events ...string) {
+func (f *deployment) post(events ...string) {
 	f.t.Helper()
 	body := relaytest.NDJSON(events...)
 	request := fmt.Sprintf("%sContent-Length: %d\r\n\r\n%s", postHead("application/x-ndjson"), len(body), body)
@@ -176,7 +176,7 @@ func (f *fixture) post(events ...string) {
 }
 
 // subscribers reads the gauge of the relay itself.
-func (f *fixture) subscribers() int64 {
+func (f *deployment) subscribers() int64 {
 	f.t.Helper()
 	request := "GET /healthz HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + testToken + "\r\n\r\n"
 	r, err := relaytest.Do(f.back, "GET", request, patience)
@@ -191,7 +191,7 @@ func (f *fixture) subscribers() int64 {
 }
 
 // awaitSubscribers waits until the gauge is n and returns how long it took.
-func (f *fixture) awaitSubscribers(n int64) time.Duration {
+func (f *deployment) awaitSubscribers(n int64) time.Duration {
 	f.t.Helper()
 	begin := time.Now()
 	tick := time.NewTicker(2 * time.Millisecond)
