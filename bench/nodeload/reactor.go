@@ -71,7 +71,7 @@ func (r *reactor) step() bool {
 			c.send()
 		}
 	})
-	if r.loop.Rung() {
+	if r.loop.Woken() {
 		r.timed(func() { r.loop.Turn(0) })
 	}
 	return true

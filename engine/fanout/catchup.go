@@ -50,7 +50,7 @@ func (cu *catchUp) init(lp *loop.Loop, log *stream.Log, buffers *session.Buffers
 func (cu *catchUp) addReady(m *Member) {
 	m.queued = true
 	cu.ready[m.distance()].push(m)
-	cu.lp.Ring()
+	cu.lp.Wake()
 }
 
 // waitForMatcher suspends m until the matcher's cursor moves.
@@ -58,7 +58,7 @@ func (cu *catchUp) waitForMatcher(m *Member) {
 	if !m.waiting {
 		m.waiting = true
 		cu.waiting = append(cu.waiting, m)
-		cu.lp.Ring() // the unmatched entries may not have woken the loop
+		cu.lp.Wake() // the unmatched entries may not have woken the loop
 	}
 }
 

@@ -59,7 +59,7 @@ func (b *bench) deliver(n int) {
 	}
 	b.spare = b.spare[n:]
 	l := b.Loops[0]
-	l.Ring()
+	l.Wake()
 	for l.Turn(0) {
 	}
 }

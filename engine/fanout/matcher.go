@@ -201,7 +201,7 @@ func (mt *matcher) announce(it *IndexItem[groupSub], added bool) {
 	if added {
 		mt.routedFrom = routed
 		if mt.cursor < routed {
-			mt.lp.Ring()
+			mt.lp.Wake()
 		}
 	}
 }

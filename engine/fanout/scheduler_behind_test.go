@@ -42,7 +42,7 @@ func TestLateReadsMakeThePublishersWait(t *testing.T) {
 		t.Errorf("behind from %d, want %d", at, matched)
 	}
 	e.Loops[0].SetReadsLate(false)
-	e.Loops[0].Ring()
+	e.Loops[0].Wake()
 	script(t, d, "drain")
 	if _, behind := set.BehindFrom(); behind {
 		t.Error("still behind after the next poll")

@@ -97,7 +97,7 @@ func (sc *scheduler) sleepUntilFlush(now time.Time) {
 func (sc *scheduler) wakeUp() {
 	if sc.sleep.on.Swap(false) {
 		sc.lp.Cancel(&sc.sleep.timer)
-		sc.lp.Ring()
+		sc.lp.Wake()
 	}
 }
 

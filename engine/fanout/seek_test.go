@@ -38,7 +38,7 @@ func (a *archived) match() {
 			if p, _, ok := a.Sets[i].Reached(); !ok || p == a.Log.Next() {
 				break
 			}
-			l.Ring()
+			l.Wake()
 			l.Poll()
 			l.Turn(3)
 		}

@@ -77,7 +77,7 @@ func (c *counting) LocalAddr() netip.AddrPort  { return netip.AddrPort{} }
 //
 // Two orders are at stake (architecture, section 5). A loop clears its wake-up
 // flag before it reads the log's next position: with the two turned round in
-// Loop.Turn this test stops within a few rounds, and loop.TestDoorbellOrder
+// Loop.Turn this test stops within a few rounds, and loop.TestWakeOrder
 // shows it without luck. A set becomes active before a subscription reads its
 // first live position: turned round, an append in between wakes nobody. That
 // cannot be seen from here, because Subscribe wakes the loop as well whenever
@@ -103,7 +103,7 @@ func doorbellRound(t *testing.T) {
 		buffers.Put(ev.Entry(), ev.Key())
 		for _, l := range loops {
 			if l.set.Active() {
-				l.Ring()
+				l.Wake()
 			}
 		}
 	}

@@ -53,7 +53,7 @@ func (r *router) wake(mask *atomic.Uint64, urgent bool) {
 	for due := mask.Swap(0); due != 0; due &= due - 1 {
 		t := &r.loops[bits.TrailingZeros64(due)]
 		if t.active.Load() && (urgent || !t.sleep.skipsWake(t.lp)) {
-			t.lp.Ring()
+			t.lp.Wake()
 		}
 	}
 }

@@ -160,7 +160,7 @@ func (p *recorder) AppendGap(dst []byte, _ *fanout.Sub, _ string, _ stream.Seque
 }
 func (p *recorder) AppendShed(dst []byte, _ int64) []byte { return append(dst, "shed"...) }
 func (p *recorder) Replayed()                             { p.note("replayed") }
-func (p *recorder) Cut(c fanout.Cut)                      { p.note("cut " + c.String()) }
+func (p *recorder) Cut(c fanout.DisconnectReason)         { p.note("cut " + c.String()) }
 func (p *recorder) OnTimer()                              { p.note("timer") }
 func (p *recorder) OnDrained()                            { p.note("drained") }
 func (p *recorder) Stalled()                              { p.note("stalled") }

@@ -54,7 +54,7 @@ func (k *coalescer) flush() error {
 // coalesce collects the connection's writes until flushCoalesced, unless the
 // kernel is full: then the output queues them anyway.
 func (c *Conn) coalesce() {
-	if _, ok := c.tr.(*coalescer); ok || c.out.OwedBytes() > 0 {
+	if _, ok := c.tr.(*coalescer); ok || c.out.UnsentBytes() > 0 {
 		return
 	}
 	k := c.w.spareCoalescer

@@ -176,7 +176,7 @@ func (c *Conn) unsentBytes() int64 {
 	if c.peer != nil {
 		return c.peer.member.QueuedBytes() + c.coalescedBytes()
 	}
-	return c.out.OwedBytes() + c.coalescedBytes()
+	return c.out.UnsentBytes() + c.coalescedBytes()
 }
 
 // OnClose implements loop.Handler.

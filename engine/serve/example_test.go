@@ -71,9 +71,9 @@ func (rd *reader) OnClose()           { delete(rd.room, rd) }
 func (rd *reader) OnShutdown()        { rd.peer.EndStream() }
 
 // A reader that does not read, or sends too much, is disconnected.
-func (rd *reader) Cut(fanout.Cut) { rd.peer.Abort() }
-func (rd *reader) Stalled()       { rd.peer.Abort() }
-func (rd *reader) Overloaded()    { rd.peer.Abort() }
+func (rd *reader) Cut(fanout.DisconnectReason) { rd.peer.Abort() }
+func (rd *reader) Stalled()                    { rd.peer.Abort() }
+func (rd *reader) Overloaded()                 { rd.peer.Abort() }
 
 func (*reader) OnBinary([]byte) {}
 func (*reader) OnTimer()        {}

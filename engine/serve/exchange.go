@@ -195,7 +195,7 @@ func (x *Exchange) Lend(r *http1.Response, release func()) {
 	if !r.NoBody && !x.isHead {
 		c.out.Send(r.Body)
 	}
-	if unsent := c.out.OwedBytes(); unsent == 0 {
+	if unsent := c.out.UnsentBytes(); unsent == 0 {
 		release()
 	} else {
 		p := c.watchProgress()

@@ -29,7 +29,7 @@ func (c *Conn) blocked() bool {
 	if c.x != nil {
 		return c.x.ended || (c.x.parked != nil && c.x.parked.ended) // the body is complete but not yet answered
 	}
-	return c.out.OwedBytes() > maxUnsentAnswer
+	return c.out.UnsentBytes() > maxUnsentAnswer
 }
 
 // parse feeds the parser until the input is used up or has to wait, and returns

@@ -135,7 +135,7 @@ func (p *Peer) QueuedBytes() int64 { return p.member.QueuedBytes() }
 
 // HasUnsent reports whether the output has unsent bytes. It touches less memory than
 // QueuedBytes, which also counts the events that wait for the next flush.
-func (p *Peer) HasUnsent() bool { return p.c.out.OwedBytes() > 0 }
+func (p *Peer) HasUnsent() bool { return p.c.out.UnsentBytes() > 0 }
 
 // TakenBytes returns how many bytes the kernel has taken so far.
 func (p *Peer) TakenBytes() int64 { return p.c.out.TakenBytes() }

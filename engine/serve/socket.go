@@ -392,7 +392,7 @@ func (c *Conn) pong(payload []byte) {
 		return
 	}
 	c.peer.Urgent(wsframe.AppendPong(nil, payload))
-	unsent := c.out.OwedBytes()
+	unsent := c.out.UnsentBytes()
 	if unsent == 0 {
 		s.pongs = nil
 		return

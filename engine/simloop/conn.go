@@ -19,7 +19,7 @@ type Conn struct {
 	Member *fanout.Member
 
 	// Reason, Delivered and QueuedBytes describe the disconnect, if there was one.
-	Reason      fanout.Cut
+	Reason      fanout.DisconnectReason
 	Delivered   []fanout.Position
 	QueuedBytes int64
 	// Complete reports that a finite member has replayed everything.
@@ -27,7 +27,7 @@ type Conn struct {
 	// Closed reports that the connection is gone.
 	Closed bool
 	// OnCut, when set, is called first when the member is disconnected.
-	OnCut func(fanout.Cut)
+	OnCut func(fanout.DisconnectReason)
 
 	read int // received bytes that Frames has already returned
 }
@@ -123,7 +123,7 @@ func (c *Conn) Finished() {}
 
 // Cut implements fanout.Owner: the frame that is partly written is finished,
 // the rest is dropped, and a last frame says why (R428).
-func (c *Conn) Cut(r fanout.Cut) {
+func (c *Conn) Cut(r fanout.DisconnectReason) {
 	if c.OnCut != nil {
 		c.OnCut(r)
 	}

@@ -148,7 +148,7 @@ func (d *Driver) Do(line string) error {
 func (d *Driver) Check() error {
 	e := d.Engine()
 	for _, c := range e.Conns {
-		if c.Member.QueuedBytes() < 0 || c.Out.OwedBytes() < 0 {
+		if c.Member.QueuedBytes() < 0 || c.Out.UnsentBytes() < 0 {
 			return fmt.Errorf("%w: %s has %d unsent bytes", ErrExpect, c.Name, c.Member.QueuedBytes())
 		}
 		c.Socket.Room(Unlimited)

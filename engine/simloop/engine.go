@@ -73,7 +73,7 @@ func (e *Engine) Append(ev *Event) *stream.Entry {
 	}
 	entry := ev.Entry()
 	e.Buffers.Put(entry, ev.Key())
-	e.Waker.Ring()
+	e.Waker.Wake()
 	return entry
 }
 

@@ -44,8 +44,8 @@ var checks = map[string]func(*Driver, *args) error{
 }
 
 var reasonNames = map[string]string{
-	"no": fanout.Cut(0).String(), "hard": fanout.CutHard.String(),
-	"overrun": fanout.CutOverrun.String(), "panic": fanout.CutPanic.String(),
+	"no": fanout.DisconnectReason(0).String(), "hard": fanout.DisconnectHardLimit.String(),
+	"overrun": fanout.DisconnectOverrun.String(), "panic": fanout.DisconnectPanic.String(),
 }
 
 func compare(what string, got, want any) error {

@@ -206,7 +206,7 @@ func BucketMetrics(m *report.Metrics, st history.Stats) {
 
 // load ranks laggards by bytes, because those decide who is disconnected.
 func (r *running) load(w *serve.Worker) report.Load {
-	l, stats := report.LoadOf(w.Laggards()), w.Set().Stats()
+	l, stats := report.LoadOf(w.SlowConsumers()), w.Set().Stats()
 	l.Deliveries = stats.Deliveries
 	l.Shed = stats.Shed
 	l.CatchUp = report.CatchUp(r.Behind(w))

@@ -21,7 +21,7 @@ func (r *running) Report() report.Source {
 			Metrics(m, r.Counters(), st)
 			m.Commits(name, st.Groups, st.CommitTime)
 		},
-		Load:   func(w *serve.Worker) report.Load { return report.LoadOf(r.Laggards(w.Loop().ID)) },
+		Load:   func(w *serve.Worker) report.Load { return report.LoadOf(r.SlowConsumers(w.Loop().ID)) },
 		Sample: r.sample,
 		Tables: []report.Table{{Head: letterTable, Fill: r.fillLetters, Slow: true}},
 	}

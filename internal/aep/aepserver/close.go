@@ -36,8 +36,8 @@ func (k *socket) Replayed() {}
 
 // Cut implements fanout.Owner: it disconnects the client. A slow consumer that has fallen too
 // far behind gets 1013, "try again later", so that it reconnects and resumes (R428).
-func (k *socket) Cut(c fanout.Cut) {
-	if c == fanout.CutPanic {
+func (k *socket) Cut(c fanout.DisconnectReason) {
+	if c == fanout.DisconnectPanic {
 		k.disconnect(reasonPanic, 1011, reasonPanic, serve.BackpressureTimeout)
 		return
 	}

@@ -45,11 +45,11 @@ func (c *disconnectCounters) add(why string) {
 	}
 }
 
-func reasonOf(c fanout.Cut) string {
+func reasonOf(c fanout.DisconnectReason) string {
 	switch c {
-	case fanout.CutHard:
+	case fanout.DisconnectHardLimit:
 		return reasonHardLimit
-	case fanout.CutOverrun:
+	case fanout.DisconnectOverrun:
 		return reasonOverrun
 	}
 	return reasonPanic

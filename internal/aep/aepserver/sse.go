@@ -432,9 +432,9 @@ func (st *eventStream) Replayed() {
 // resetting the connection (R427). The exception is a client whose unread events the log has
 // overwritten while it had no unsent output. It gets a comment that says so, and its stream
 // ends normally (R423).
-func (st *eventStream) Cut(c fanout.Cut) {
+func (st *eventStream) Cut(c fanout.DisconnectReason) {
 	st.s.noteDisconnect(st.peer, "sse", reasonOf(c))
-	if c == fanout.CutOverrun && st.peer.QueuedBytes() == 0 {
+	if c == fanout.DisconnectOverrun && st.peer.QueuedBytes() == 0 {
 		st.peer.Send(st.comment("overrun"))
 		st.peer.EndStream()
 		return

@@ -14,7 +14,7 @@ func TestSummariesWithoutRoomStayInTheFile(t *testing.T) {
 	t.Parallel()
 	aeptest.WithFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *aeptest.FileRig) {
 		r.Append(aeptest.Typed(0, "session.started", ""), aeptest.Typed(1, "progress.status", ""))
-		crowd := r.Crowd(200)
+		crowd := r.FillSummaries(200)
 		if r.Hub.StoredFleet("blue").Summaries.HighestSeq("s") != 0 {
 			t.Fatal("the summary is still in memory")
 		}

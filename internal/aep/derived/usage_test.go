@@ -62,7 +62,7 @@ func TestAnOTelSessionCountsOnceAfterAClaimHasLoadedItsOtherHalf(t *testing.T) {
 	aeptest.WithFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *aeptest.FileRig) {
 		r.Append(aeptest.Typed(0, "session.started", ""))
 		r.Append(aeptest.OfSession("s.otel", aeptest.UsageEvent(0, aep.TypeUsage, "", 10, "1")))
-		r.Crowd(200)
+		r.FillSummaries(200)
 		r.SocketWith("t-blue", aeptest.HelloClaiming("a", "s"))
 		time.Sleep(time.Second)
 		r.Append(aeptest.UsageEvent(1, aep.TypeUsage, "", 10, "1"))
@@ -91,7 +91,7 @@ func TestARelayThatIsOvertakenLoadsWhatAnotherHasSaved(t *testing.T) {
 		behind.Start(t)
 		for round, resets := range []int64{1, 2, 3, 3} {
 			r.Append(aeptest.UsageEvent(round, aep.TypeUsage, "", 10, "1"))
-			r.Crowd(30)
+			r.FillSummaries(30)
 			time.Sleep(11 * time.Second)
 			if got := behind.Journal.Stats().Resets; got != resets {
 				t.Fatalf("%d resets in round %d, want %d", got, round, resets)

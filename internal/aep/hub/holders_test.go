@@ -156,7 +156,7 @@ func TestHolderAndExemptionOutlastMemoryAndARestart(t *testing.T) {
 		r.LoadPeople(true)
 		r.StartPost("blue", aeptest.OfSession("held", aeptest.Typed(0, "session.started", exclusive))).WantSoon(" 202 ")
 		r.StartPost("bob", aeptest.StartOf("a", "open")).WantSoon(" 202 ")
-		r.Crowd(200)
+		r.FillSummaries(200)
 		r.Restart(t)
 		r.LoadPeople(true)
 		if ownership(r.PagingRig.Rig, "held").Exists {

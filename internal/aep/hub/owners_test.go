@@ -84,7 +84,7 @@ func TestAnOwnerOutlastsMemoryAndARestart(t *testing.T) {
 		r.LoadPeople(true)
 		r.StartPost("ann-agent", aeptest.StartOf("a", "s"), aeptest.StartOf("a", "t")).WantSoon(" 202 ")
 		r.Export("ann-agent", aeptest.Chats("c", 1, 1)...)
-		r.Crowd(200)
+		r.FillSummaries(200)
 		r.Restart(t)
 		r.LoadPeople(true)
 		if r.Hub.StoredFleet("blue").Summaries.Ownership("s").Exists {

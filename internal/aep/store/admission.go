@@ -157,7 +157,7 @@ func (s *Store) catchUpLocked(g *admissionWindow) {
 func (s *Store) wakeLoopsBehind(wanted stream.Pos) {
 	for _, w := range s.workers {
 		if at, _, follows := w.Set().Reached(); follows && at < wanted {
-			w.Loop().Ring()
+			w.Loop().Wake()
 		}
 	}
 }
@@ -183,7 +183,7 @@ func (s *Store) passedLocked(g *admissionWindow) stream.Pos {
 		if at, behind := w.Set().BehindFrom(); behind {
 			passed = min(passed, at)
 		}
-		if at, unwritten := w.Set().FloodFrom(); g.noisy && unwritten {
+		if at, unwritten := w.Set().NoisyFrom(); g.noisy && unwritten {
 			passed = min(passed, at)
 		}
 	}

@@ -57,7 +57,7 @@ func (s *Store) reserve(size int64) bool {
 		slowestAt, slowestPassed = min(slowestAt, at), min(slowestPassed, passed)
 		if !fits(at, passed) {
 			room = false
-			w.Loop().Ring() // it may be asleep, because none of its unread events matches
+			w.Loop().Wake() // it may be asleep, because none of its unread events matches
 		}
 	}
 	s.slowestAt.Store(uint64(slowestAt))
@@ -79,7 +79,7 @@ func (s *Store) HasRoom() bool {
 
 // Wake wakes the loops that may have a match for the new events. Any goroutine,
 // after ingest.
-func (s *Store) Wake() { s.waker.Ring() }
+func (s *Store) Wake() { s.waker.Wake() }
 
 // roomRetry is how often a waiting publisher polls for room in the log. Polling is only the
 // fallback: a loop that makes progress normally resumes publishers at once.

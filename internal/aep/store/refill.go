@@ -80,7 +80,7 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 		last.fleet.Buffers.NoteLateStart(last.entry.Session)
 	}
 	for _, f := range k.s.hub.All() {
-		f.Buffers.NoteThinned(k.s.hub.Events.Next())
+		f.Buffers.NoteSparseLog(k.s.hub.Events.Next())
 	}
 	return nil
 }

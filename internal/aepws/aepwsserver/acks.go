@@ -136,7 +136,7 @@ func (f *feed) stepRetry(s *sub) (more bool) {
 // readAgain reads an event from the log for redelivery.
 func (f *feed) readAgain(s *sub, number int64) {
 	f.readPage(s, number-1, 1, func(page []*entry, err error) error {
-		if err == nil && !s.peer.Owes() && s.acks.again.number == number {
+		if err == nil && !s.peer.HasUnsent() && s.acks.again.number == number {
 			f.redeliver(s, page[0])
 		}
 		return err

@@ -170,7 +170,7 @@ func (b *batch) write(f *feed, peer *serve.Peer, mode deflate.Mode, first, to in
 		e = b.encodingFor(f, mode, to)
 	}
 	end = first + peer.SendFrames(e.joined[e.offset(first):e.offset(to)], e.frames[first:to])
-	if end > first && peer.Owes() {
+	if end > first && peer.HasUnsent() {
 		e.lent = true
 	}
 	if e != &b.encoding {

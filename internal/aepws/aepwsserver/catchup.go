@@ -22,7 +22,7 @@ func (f *feed) step(s *sub) (more bool) {
 		if f.stepRetry(s) {
 			return true
 		}
-		if s.ended || s.peer.Owes() {
+		if s.ended || s.peer.HasUnsent() {
 			return false
 		}
 	}
@@ -212,7 +212,7 @@ func (f *feed) sendNext(s *sub, src source) (more bool) {
 		next = m.e.number
 		ord = m.ord
 		reliable = m.reliable
-		s.paused = !s.peer.Owes()
+		s.paused = !s.peer.HasUnsent()
 	}
 	s.next = next
 	if s.replay == nil {
@@ -243,7 +243,7 @@ func (f *feed) isGone(s *sub, end int64, src source) bool {
 func (f *feed) takeBlock(s *sub, b *block) {
 	f.own.reset()
 	defer f.own.reset()
-	for !s.ended && !s.peer.Owes() && b.has(s.next) {
+	for !s.ended && !s.peer.HasUnsent() && b.has(s.next) {
 		endsReplay := s.replay != nil && s.next > s.replay.until
 		caughtUp := s.replay == nil && s.next >= f.edge()
 		if endsReplay || caughtUp {

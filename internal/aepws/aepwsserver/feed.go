@@ -168,7 +168,7 @@ func (h *hub) addFeed(w *serve.Worker) *feed {
 func (f *feed) tryAgain() {
 	if f.pass.failed {
 		f.pass.reading, f.pass.failed = false, false
-		f.w.Loop().Ring()
+		f.w.Loop().Wake()
 	}
 	f.pump()
 }
@@ -190,7 +190,7 @@ func (f *feed) enqueue(k subscriber) {
 	if su := k.subs(); !su.ready && !su.closed {
 		su.ready = true
 		f.ready = append(f.ready, k)
-		f.w.Loop().Ring()
+		f.w.Loop().Wake()
 	}
 }
 
@@ -237,7 +237,7 @@ func (f *feed) tick(now time.Time) {
 // kernel only while the answer can change something.
 func (f *feed) checkStall(s *sub) {
 	switch {
-	case !s.peer.Owes():
+	case !s.peer.HasUnsent():
 		s.progressAt = f.now()
 	case s.stalled:
 	default:
@@ -276,7 +276,7 @@ func (f *feed) serve(k subscriber) {
 	defer clear(f.round)
 	more := false
 	for _, s := range f.round {
-		if su.closed || k.peer().Owes() {
+		if su.closed || k.peer().HasUnsent() {
 			break
 		}
 		su.turn++
@@ -287,7 +287,7 @@ func (f *feed) serve(k subscriber) {
 	}
 	switch {
 	case su.closed:
-	case k.peer().Owes():
+	case k.peer().HasUnsent():
 		k.peer().NotifyDrained()
 	case more:
 		f.enqueue(k)

@@ -53,15 +53,15 @@ type lineHandler struct {
 	n *line
 }
 
-func (h lineHandler) OnText([]byte)   {}
-func (h lineHandler) OnBinary([]byte) {}
-func (h lineHandler) Overloaded()     {}
-func (h lineHandler) OnTimer()        {}
-func (h lineHandler) OnDrained()      { h.n.f.drained(h.n) }
-func (h lineHandler) Stalled()        {}
-func (h lineHandler) OnShutdown()     {}
-func (h lineHandler) OnClose()        { h.n.f.closed(h.n) }
-func (h lineHandler) Cut(fanout.Cut)  {}
+func (h lineHandler) OnText([]byte)               {}
+func (h lineHandler) OnBinary([]byte)             {}
+func (h lineHandler) Overloaded()                 {}
+func (h lineHandler) OnTimer()                    {}
+func (h lineHandler) OnDrained()                  { h.n.f.drained(h.n) }
+func (h lineHandler) Stalled()                    {}
+func (h lineHandler) OnShutdown()                 {}
+func (h lineHandler) OnClose()                    { h.n.f.closed(h.n) }
+func (h lineHandler) Cut(fanout.DisconnectReason) {}
 
 // Serve implements serve.Handler: it upgrades the line that is being opened.
 func (r *feedRig) Serve(x *serve.Exchange) {

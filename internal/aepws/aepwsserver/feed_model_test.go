@@ -286,7 +286,7 @@ func (m *feedModel) cancelOne(s *modelSub) {
 func (m *feedModel) ackSome() {
 	m.hearAll()
 	for _, s := range m.subs {
-		if s.n.Gone() || s.n.conn.Owes() || m.rnd.IntN(2) == 0 {
+		if s.n.Gone() || s.n.conn.HasUnsent() || m.rnd.IntN(2) == 0 {
 			continue
 		}
 		for _, number := range slices.Sorted(maps.Keys(s.sends)) {
@@ -348,7 +348,7 @@ func (m *feedModel) hearAll() {
 // atRest wants that a subscription whose socket has room has all that there is
 // for it, or may not be sent more.
 func (m *feedModel) atRest(s *modelSub) {
-	if s.ended || s.asked || s.n.conn.Owes() {
+	if s.ended || s.asked || s.n.conn.HasUnsent() {
 		return
 	}
 	if s.hasReply && !s.replayed && !m.full(s.n) {

@@ -94,7 +94,7 @@ func (h *hub) skipped(last int64) {
 
 func (h *hub) wakeLoops() {
 	for _, f := range h.feeds {
-		f.w.Loop().Ring()
+		f.w.Loop().Wake()
 	}
 }
 

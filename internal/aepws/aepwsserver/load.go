@@ -2,9 +2,9 @@ package aepwsserver
 
 import "github.com/sluice-relay/sluice/engine/serve"
 
-// Laggards returns a loop's subscriptions that are behind. It visits no others.
+// SlowConsumers returns a loop's subscriptions that are behind. It visits no others.
 // That loop only.
-func (s *Surface) Laggards(loopID int) (lag serve.Laggards) {
+func (s *Surface) SlowConsumers(loopID int) (lag serve.SlowConsumers) {
 	for _, sub := range s.hub.feeds[loopID].behind {
 		lag.Add(sub.peer, s.hub.tail.next()-sub.next)
 	}

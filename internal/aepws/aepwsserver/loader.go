@@ -53,7 +53,7 @@ func (f *feed) loadNext() {
 			b, err := f.readContained(number)
 			return func() {
 				l.wake(number, b, err)
-				f.w.Loop().Ring()
+				f.w.Loop().Wake()
 			}
 		},
 	})

@@ -93,7 +93,7 @@ func (l *loopState) offer(p *publication) {
 		p.result, p.err = result, err
 		p.answered.Store(true)
 		if l.answers.put(p) {
-			l.w.Loop().Ring()
+			l.w.Loop().Wake()
 		}
 	})
 	if p.answered.Load() && errors.Is(p.err, aepwsstore.ErrBusy) {

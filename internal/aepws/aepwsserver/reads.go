@@ -113,5 +113,5 @@ func (f *feed) gotPass(page []*entry, err error) {
 	default:
 		p.page = page
 	}
-	f.w.Loop().Ring()
+	f.w.Loop().Wake()
 }

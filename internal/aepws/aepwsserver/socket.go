@@ -243,6 +243,6 @@ func (k *socket) wake() {
 	if k.holding && !k.waking {
 		k.waking = true
 		k.l.waking = append(k.l.waking, k)
-		k.l.w.Loop().Ring()
+		k.l.w.Loop().Wake()
 	}
 }

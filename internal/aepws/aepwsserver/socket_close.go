@@ -68,4 +68,4 @@ func (k *socket) release() {
 }
 
 // Cut implements fanout.Owner: the peer takes no control frames.
-func (k *socket) Cut(fanout.Cut) { k.Stalled() }
+func (k *socket) Cut(fanout.DisconnectReason) { k.Stalled() }

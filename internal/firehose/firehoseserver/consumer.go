@@ -152,4 +152,4 @@ func (c *consumer) OnClose() {
 }
 
 // Cut implements fanout.Owner.
-func (c *consumer) Cut(fanout.Cut) { c.peer.Abort() }
+func (c *consumer) Cut(fanout.DisconnectReason) { c.peer.Abort() }

@@ -94,7 +94,7 @@ func (f *feed) remove(c *consumer) {
 	default:
 		return
 	}
-	f.w.Loop().Ring()
+	f.w.Loop().Wake()
 }
 
 func (c *consumer) isBehind() bool { return c.group == nil && c.at != notBehind }
@@ -106,7 +106,7 @@ func (f *feed) wake(c *consumer) {
 	}
 	c.ready = true
 	f.ready = append(f.ready, c)
-	f.w.Loop().Ring()
+	f.w.Loop().Wake()
 }
 
 // serveReady sends one batch to each ready consumer, and reports whether any
@@ -183,11 +183,11 @@ func (f *feed) leave(c *consumer) {
 func (f *feed) drop() {
 	for _, g := range f.groups {
 		for i := len(g.members) - 1; i >= 0; i-- {
-			g.members[i].peer.Cut()
+			g.members[i].peer.CloseNow()
 		}
 	}
 	for i := len(f.behind) - 1; i >= 0; i-- {
-		f.behind[i].peer.Cut()
+		f.behind[i].peer.CloseNow()
 	}
 }
 

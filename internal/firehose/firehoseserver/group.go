@@ -130,7 +130,7 @@ func (g *group) serve(deadline time.Time) (over bool) {
 		m := &g.members[g.served]
 		accepted := m.peer.SendFrames(b.joined, b.bytes)
 		g.f.deliveries += int64(accepted)
-		if accepted == len(b.bytes) && !m.peer.Owes() {
+		if accepted == len(b.bytes) && !m.peer.HasUnsent() {
 			g.served++
 			continue
 		}

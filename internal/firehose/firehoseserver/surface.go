@@ -116,7 +116,7 @@ func (s *Surface) Attach(workers []*serve.Worker) {
 // Wake wakes the loops. It implements Config.Published.
 func (s *Surface) Wake() {
 	for _, f := range s.feeds {
-		f.w.Loop().Ring()
+		f.w.Loop().Wake()
 	}
 }
 

@@ -146,9 +146,9 @@ func (r *FileRig) WantListed(want ...string) {
 	}
 }
 
-// Crowd stores n sessions with large questions, and returns them as they are listed. Each has
+// FillSummaries stores n sessions with large questions, and returns them as they are listed. Each has
 // its own person, so that they push out anybody's summaries.
-func (r *FileRig) Crowd(n int) (listed []string) {
+func (r *FileRig) FillSummaries(n int) (listed []string) {
 	question := Typed(0, "attention.requested", `,"sluiceperson":%q,"data":{"prompt":"`+strings.Repeat("x", 60<<10)+`"}`)
 	for i := range n {
 		name := fmt.Sprint("crowd", i)

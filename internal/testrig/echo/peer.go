@@ -66,7 +66,7 @@ func (k *peer) Stalled() { k.giveUp(wsframe.CloseTryAgainLater) }
 
 // Cut implements fanout.Owner. Given the server's limits, only an internal
 // error causes it.
-func (k *peer) Cut(fanout.Cut) { k.giveUp(wsframe.CloseInternal) }
+func (k *peer) Cut(fanout.DisconnectReason) { k.giveUp(wsframe.CloseInternal) }
 
 // giveUp drops pending output and closes the peer.
 func (k *peer) giveUp(code int) {

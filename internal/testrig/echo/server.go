@@ -49,7 +49,7 @@ var (
 type Config struct {
 	// Addr is the address to listen on, as netloop.Config.Addrs has it.
 	Addr string
-	// Layers stand between the sockets and the server, as in a netloop.Door.
+	// Layers stand between the sockets and the server, as in a netloop.ListenerGroup.
 	Layers []netloop.Layer
 	// LimitBytes bounds one message, fragments summed; 0 is DefaultLimitBytes.
 	// A longer one is refused with 1009.
@@ -90,7 +90,7 @@ func New(cfg Config) (*Server, error) {
 		served: make(chan struct{}),
 	}
 	var err error
-	doors := []netloop.Door{{Addrs: []string{cfg.Addr}, Layers: cfg.Layers}}
+	doors := []netloop.ListenerGroup{{Addrs: []string{cfg.Addr}, Layers: cfg.Layers}}
 	s.server, err = netloop.New(netloop.Config{Doors: doors, Log: cfg.Log}, loop.SystemClock{}, s.accept)
 	if err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func (s *Server) Start() {
 
 // Addr returns the first bound address as host:port, or as unix:path.
 func (s *Server) Addr() string {
-	addr := s.server.DoorAddrs(0)[0]
+	addr := s.server.GroupAddrs(0)[0]
 	if _, ok := addr.(*net.TCPAddr); !ok {
 		return "unix:" + addr.String()
 	}

@@ -105,7 +105,7 @@ func Listen(tb testing.TB, cfg netloop.Config) netloop.Config {
 	if On(tb) {
 		layer := NewLayer(cfg.Loops)
 		tb.Cleanup(layer.Close)
-		cfg.Doors = []netloop.Door{{Addrs: []string{"127.0.0.1:0"}, Layers: []netloop.Layer{layer}}}
+		cfg.Doors = []netloop.ListenerGroup{{Addrs: []string{"127.0.0.1:0"}, Layers: []netloop.Layer{layer}}}
 	}
 	return cfg
 }
@@ -115,5 +115,5 @@ func ServerAddr(tb testing.TB, s *netloop.Server) string {
 	if !On(tb) {
 		return s.Addrs()[0].String()
 	}
-	return Addr(tb, "", s.DoorAddrs(0)[0].String())
+	return Addr(tb, "", s.GroupAddrs(0)[0].String())
 }

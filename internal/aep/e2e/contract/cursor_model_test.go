@@ -74,7 +74,7 @@ func TestCursorKeepsItsPromiseWhenFleetsAreTrimmed(t *testing.T) {
 		state, err := file.State(t.Context())
 		fixture.NoError(t, err)
 		for i, a := range r.ledger {
-			if r.batches[i] == 0 || a.Fate != historytest.Held {
+			if r.batches[i] == 0 || a.Outcome != historytest.Held {
 				continue
 			}
 			slice, err := file.Read(t.Context(), r.batches[i], r.batches[i], 1)
@@ -225,7 +225,7 @@ func (r *cursorRun) step() {
 		r.settle()
 	case step < 19:
 		last := len(r.ledger) - 1 - r.rnd.IntN(min(len(r.ledger), 30))
-		if r.ledger[last].Fate != historytest.Held || r.batches[last] == 0 {
+		if r.ledger[last].Outcome != historytest.Held || r.batches[last] == 0 {
 			return
 		}
 		r.publish()
@@ -233,7 +233,7 @@ func (r *cursorRun) step() {
 			node.Replay(r.t, "cursor=now")
 		}
 		r.trim(r.batches[last])
-		for r.batches[last+1] == r.batches[last] && r.ledger[last+1].Fate == historytest.Held {
+		for r.batches[last+1] == r.batches[last] && r.ledger[last+1].Outcome == historytest.Held {
 			last++
 		}
 		r.ledger.Lose(0, last+1, historytest.Trimmed)

@@ -5,20 +5,20 @@ import (
 	"slices"
 )
 
-// Fate says whether the log has lost an acknowledged event.
-type Fate int
+// Outcome says whether the log has lost an acknowledged event.
+type Outcome int
 
 // The fates of an Ack.
 const (
-	Held    Fate = iota
-	Trimmed      // or damaged
+	Held    Outcome = iota
+	Trimmed         // or damaged
 	RestoredAway
 )
 
 // Ack is an event that the relay has acknowledged.
 type Ack struct {
 	Fleet, Session, Text string
-	Fate                 Fate
+	Outcome              Outcome
 	Deleted              bool
 }
 
@@ -27,9 +27,9 @@ type Ack struct {
 type Ledger []Ack
 
 // Lose gives a fate to the events from one index to before another.
-func (l Ledger) Lose(from, to int, fate Fate) {
+func (l Ledger) Lose(from, to int, fate Outcome) {
 	for i := from; i < to; i++ {
-		l[i].Fate = max(l[i].Fate, fate)
+		l[i].Outcome = max(l[i].Outcome, fate)
 	}
 }
 
@@ -68,8 +68,8 @@ func (c *Checker) Event(text string) error {
 func (c *Checker) Gap() error {
 	l := *c.Ledger
 	c.gapped = true
-	concerns := func(a Ack) bool { return a.Fate == RestoredAway || (a.Fate == Trimmed && c.reads(a)) }
-	if (c.Next > 0 && l[c.Next-1].Fate == RestoredAway) || slices.ContainsFunc(l[c.Next:], concerns) {
+	concerns := func(a Ack) bool { return a.Outcome == RestoredAway || (a.Outcome == Trimmed && c.reads(a)) }
+	if (c.Next > 0 && l[c.Next-1].Outcome == RestoredAway) || slices.ContainsFunc(l[c.Next:], concerns) {
 		return nil
 	}
 	return fmt.Errorf("at event %d: a gap, but its fleets have lost nothing after it", c.Next)
@@ -87,8 +87,8 @@ func (c *Checker) selects(a Ack) bool {
 func (c *Checker) pass(to int) error {
 	for ; c.Next < to; c.Next++ {
 		a := (*c.Ledger)[c.Next]
-		if c.selects(a) && !a.Deleted && (a.Fate == Held || !c.gapped) {
-			return fmt.Errorf("event %d (fate %d, after a gap: %t) is missing: %.200s", c.Next, a.Fate, c.gapped, a.Text)
+		if c.selects(a) && !a.Deleted && (a.Outcome == Held || !c.gapped) {
+			return fmt.Errorf("event %d (fate %d, after a gap: %t) is missing: %.200s", c.Next, a.Outcome, c.gapped, a.Text)
 		}
 	}
 	c.gapped = false
