@@ -71,7 +71,7 @@
 // # Which reader goes first
 //
 // On an event loop, live deliveries come first, and then the readers nearest to the
-// newest event (engine/fanout/ready.go). Each of those needs only a step or two to
+// newest event (engine/fanout/catchup.go). Each of those needs only a step or two to
 // catch up, and then costs no more than any live reader. A reader that waits for the
 // disk is in none of the loop's queues.
 //

@@ -23,7 +23,8 @@ const fileName = "firehose.db"
 const (
 	// tickInterval is how often unneeded frames are released. That must happen
 	// within a second (F33) and can take two ticks, because a loop may only notice
-	// at the first.
+	// at the first. It is also how often the relay skips the numbers that other
+	// relays have reserved (F25).
 	tickInterval = time.Second / 2
 	// graceIntervals is the number of FIREHOSE_CURSOR_PERSIST_MS intervals after
 	// startup in which no upstream cursor is stored. The default 12 s let a

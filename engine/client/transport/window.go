@@ -139,6 +139,8 @@ func (w *Window[T]) Record(events, bytes int, sent, now time.Time) {
 	w.learn(Batch[T]{Events: events, Bytes: bytes, Sent: sent}, now)
 }
 
+// learn adapts the window to a confirmation. The number of events for each ping doubles while
+// pongs come in time and halves when one is late, so that a publisher advances under any rate limit.
 func (w *Window[T]) learn(f Batch[T], now time.Time) {
 	took := now.Sub(f.Sent)
 	w.roundTrip = min(w.roundTrip, took)

@@ -66,7 +66,8 @@ type cacheEntry struct {
 	usedAt  time.Time
 }
 
-// blockTextBytes returns about how much text a block should have.
+// blockTextBytes returns about how much text a block should have: up to 2 MiB, and less in a
+// small cache, so that minBlocks blocks still fit.
 func (c *cache) blockTextBytes() int {
 	return int(max(min(c.maxBytes/minBlocks/parsedGrowth, 2*spanBytes), 1))
 }

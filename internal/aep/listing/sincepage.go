@@ -24,7 +24,7 @@ type batchReader interface {
 
 // sincePage builds a page from a sorted list of sessions, in small steps that the store
 // schedules. Each session is shown with its last event. sincePage first finds out which stored
-// batches have those events, so that it decompresses each batch only once (R1847).
+// batches have those events, so that it decompresses each batch only once.
 type sincePage struct {
 	Query
 	page

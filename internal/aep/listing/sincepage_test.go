@@ -26,7 +26,6 @@ func (b *countedBatches) EventsIn(_ context.Context, batch uint64, visit func(*h
 	return nil
 }
 
-// Covers R1847.
 func TestAPageReadsEachBatchOnce(t *testing.T) {
 	batches := &countedBatches{records: map[uint64][]history.Record{}}
 	p := newSincePage(Query{Filter: new(aep.Filter), Count: 100}, batches, nil, nil)

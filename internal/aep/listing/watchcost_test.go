@@ -63,7 +63,10 @@ func watchOwnSessions(t *testing.T, grantFilter, query string) (snapshots, chang
 	return stats.Tested, stats.Candidates
 }
 
-// Covers R3220, R3221 and R3222.
+// A changed row is tested only against the watches that require one of its values, or none.
+// Snapshots select their rows by the same values, through an index that their readers share.
+//
+// Covers R3222.
 func TestWatchesCostWhatTheySelect(t *testing.T) {
 	f := func(name, grantFilter, query string, snapshotsAtMost, changesAtMost int64) {
 		t.Run(name, func(t *testing.T) {

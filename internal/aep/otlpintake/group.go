@@ -22,6 +22,7 @@ const maxGroupEvents = 2048
 // implements store.Submitter.
 //
 // A group belongs to its first export's loop, but to that export's goroutine while it runs.
+// Exports that share a trace are never in one group, because each needs the trace's turn first.
 type group struct {
 	exports   []*Export
 	events    []*aep.Event // numbered and admitted

@@ -27,7 +27,7 @@
 //
 // # Invariants
 //
-// The board's twins.mjs repeats the rule in JavaScript. Its testdata/derived.json holds the
+// The board's pairs.mjs repeats the rule in JavaScript. Its testdata/derived.json holds the
 // relay and both clients to the same cases.
 //
 // Any goroutine may call this package.

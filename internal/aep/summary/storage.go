@@ -127,7 +127,8 @@ func (t *Table) evictLocked(m *summary) {
 
 // NeedsSave reports whether a save would free much memory, because many evicted summaries wait
 // for one. They can be larger than their events, so on an idle relay the log would not grow
-// enough to cause a save, and they would stay for minutes.
+// enough to cause a save, and they would stay for minutes. The threshold is 4 MiB, or less
+// under a small memory limit.
 func (s *Set) NeedsSave() bool { return s.spilled.Load() > s.plan.Fit(maxSpilledBytes)/16 }
 
 // Unsaved returns the sessions whose items have changed since they were saved, or all.

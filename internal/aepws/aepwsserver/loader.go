@@ -12,7 +12,8 @@ import (
 const (
 	// fairTurn says how often a block is read for the subscription that has waited longest.
 	fairTurn = 4
-	// cacheIdle is how long unused blocks and postings are kept, at least.
+	// cacheIdle is the time between two sweeps of the cache. A block or postings list that
+	// nobody uses is freed after one to two such intervals.
 	cacheIdle = 10 * time.Second
 )
 

@@ -26,7 +26,8 @@ const (
 )
 
 // consumer is one open stream. It implements serve.SocketHandler. Owned by its
-// loop.
+// loop. After a short write it retains only the current frame, never a larger
+// batch (F37).
 type consumer struct {
 	fanout.NoSubscriptions
 

@@ -8,7 +8,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// The default of Config.GroupCount, and the limits of a slice (S38).
+// The default of Config.GroupCount, and the limits of a slice (S38). A slice is one
+// transaction of a compaction or a deletion. It is short, so that pushes wait only
+// milliseconds for it.
 const (
 	groupCount = 1024
 	sliceRows  = 2000

@@ -8,7 +8,7 @@ import { paintNow } from "./paint.mjs";
 import { isOnScreen } from "./steady.mjs";
 
 const slack = 80; // pixels; a phone's toolbar takes less as it comes and goes
-const screensAhead = 2;
+const screensAhead = 2; // earlier events are read while the first entry is less than this far above the window
 
 const end = find("footer");
 const latest = find("#latest");

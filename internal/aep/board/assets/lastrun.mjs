@@ -21,13 +21,13 @@ import { capital, causeOf, reasonWords, replyOf, replyTypes } from "./words.mjs"
 
 /** @typedef {{tries: number, dueAt: number, failures?: number, account?: Account}} Lookup */
 
-const maxRequests = 2;
+const maxRequests = 2; // lookups in flight at a time
 const maxLookups = 100;
 const maxTries = 3; // a temporary failure does not count
 const retryAfter = 5000;
 const eventsRead = 8; // a subagent's run may have ended after its parent's
 
-/** The size of a lookup's first read, which mostly has what it needs (R4244). */
+/** The size of a lookup's first read, which mostly has what it needs. */
 export const glanceBytes = 24_000;
 
 /** @type {Map<string, Lookup>} by runKey or pauseKey */

@@ -15,6 +15,8 @@ import { replyOf, replyTypes } from "./words.mjs";
 /** @import {Question} from "./questions.mjs" */
 /** @import {AgentEvent, Row} from "./wire.mjs" */
 
+// In milliseconds. A message can arrive after its question. So the page looks again at
+// doubling intervals, from minPause, until the question is lateWithin old (R2836).
 const minPause = 1000;
 const lateWithin = 60_000;
 const eventsRead = 24; // other calls may follow the question
@@ -63,7 +65,7 @@ async function fetchWords({ row, event: asked }, lookup) {
 /** Returns the query for the latest events of a question's run. @param {AgentEvent} asked @param {string[]} type @param {number} count */
 const latestOf = ({ run }, type, count) => ({ filter: JSON.stringify({ type, run }), last: String(count) });
 
-/** Reads the latest events of a question's run. Of the calls, which may be large, only the attributes count (R4244). @param {Row} row @param {AgentEvent} asked */
+/** Reads the latest events of a question's run. Of the calls, which may be large, only the attributes count. @param {Row} row @param {AgentEvent} asked */
 async function readWithoutOutputs(row, asked) {
 	const { events: outline } = await sessionEvents(row, { ...latestOf(asked, typesRead, eventsRead), capture: "none" });
 	if (!outline.some(isMessage)) return outline;

@@ -19,7 +19,9 @@ const pongWithin = 3500;
 const firstOpenWithin = 10_000;
 const longestOpenWithin = 40_000;
 // A socket shows only whole messages, so a large event on a slow link looks like silence.
-// After giving up on one connection, the page keeps the next ones for longer (R4033).
+// After giving up on one connection, the page keeps a silent socket open for a grace period
+// (R4033). The period doubles with each socket that it gives up. It no longer applies after
+// graceLasts, or once the tab or the network returns.
 const firstGrace = 20_000;
 const longestGrace = 80_000; // the relay closes a socket after 90 s without a message
 const graceLasts = 300_000;

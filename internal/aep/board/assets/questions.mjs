@@ -38,6 +38,8 @@ import { count } from "./words.mjs";
 export const endingTypes = ["attention.answered", "attention.resolved", "attention.timeout"];
 const maxEndings = 2000;
 const maxPromptLength = 65_536;
+// A row can close a question before the events that end it arrive. After this many
+// milliseconds, the page requests those events (R4034).
 const endingWithin = 1500;
 const expiresSoon = 600_000;
 

@@ -9,8 +9,8 @@ import { waitAfter } from "./retry.mjs";
 /** @typedef {"project" | "person"} Dimension */
 
 const firstInterval = 2000; // a new user waits for the first figure
-const busyInterval = 30_000;
-const idleInterval = 300_000;
+const busyInterval = 30_000; // after a row's usage has changed
+const idleInterval = 300_000; // otherwise; the earlier days are also read again after this time
 
 /** @type {(Totals & {dimension: Dimension}) | undefined} */
 export let totals;

@@ -171,7 +171,7 @@ func TestBoard(t *testing.T) {
 	run("aRollingUpgradeMixesNothing", access) // R4221, R4223
 
 	run("aLongSessionComesInPages", access) // R4241, R4242, R4243
-	run("cardsReadLittle", access)          // R4244
+	run("cardsReadLittle", access)
 
 	run("questionsNameTheirPeople", access, plain) // R4361
 	run("debugEventsAreHidden", access)            // R4363

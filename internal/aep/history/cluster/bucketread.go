@@ -83,7 +83,9 @@ func (b *bucket) read(ctx context.Context, info *jetstream.StreamInfo) (items []
 	return items, whole, nil
 }
 
-// mayContinue reports whether the stream's state allows a Read of changes only.
+// mayContinue reports whether a Read may fetch only the changes. It must read everything if the
+// bucket was recreated or restored, or after 12 hours without a read, because the markers of
+// erased items expire after erasureAge.
 func (b *bucket) mayContinue(info *jetstream.StreamInfo) bool {
 	if b.lastRead == nil || identify(info) != identify(b.lastRead) {
 		return false

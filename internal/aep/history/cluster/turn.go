@@ -17,8 +17,8 @@ const (
 	minChangeBytes = 1 << 10
 	// minOutweighBytes keeps a small checkpoint from being renewed at every save.
 	minOutweighBytes = 64 << 10
-	deletionBeats    = 30 // heartbeats from a whole save to one for a deletion
-	maxBackOffBeats  = 128
+	deletionBeats    = 30  // heartbeats from a whole save to one for a deletion
+	maxBackOffBeats  = 128 // bounds the wait after a failed save, in heartbeats
 	maxHeads         = 8
 	// A chain is replaced by a new full save after 1/ageShare of the stream's age limit, or
 	// later if the full saves would then take more than 1/copiesShare of the stream.
@@ -237,6 +237,8 @@ func (t *turns) dueLocked(beat time.Duration, leaving bool) bool {
 // renewalAgeLocked returns the age at which a checkpoint's chain is replaced by a new full
 // save. A chain is lost when its first message expires. So the stream's age limit minus this
 // age is the longest that the cluster can be down and still find its checkpoint (R2611).
+// A large checkpoint is renewed later, so that its copies do not fill the stream, but at two
+// thirds of the limit at the latest.
 func (t *turns) renewalAgeLocked(leaving bool) time.Duration {
 	if leaving {
 		return t.maxAge / stopAgeShare

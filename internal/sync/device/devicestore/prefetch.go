@@ -73,7 +73,7 @@ func (in *pageTx) prefetchQueued(args []any) error {
 	})
 }
 
-// remember adds the page's ids to the seen set and trims its lowest ids (D33).
+// remember adds the page's ids to the seen set and trims its lowest ids.
 func (in *pageTx) remember() error {
 	slices.Sort(in.fresh)
 	for part := range slices.Chunk(in.fresh, lookupBatch) {

@@ -133,7 +133,7 @@ func TestCompareAndSet(t *testing.T) {
 	}
 }
 
-// D33: the greatest ids stay; what is below them is applied again, harmlessly.
+// The greatest ids stay; what is below them is applied again, harmlessly.
 func TestSeenBound(t *testing.T) {
 	s := fresh(t, func(o *Options) { o.SeenMax = 10 })
 	id := addRelay(t, s, "http://a")

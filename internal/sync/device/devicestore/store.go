@@ -86,7 +86,7 @@ const (
 type Options struct {
 	// Logger, if set, is told of writes that the disk has failed.
 	Logger *slog.Logger
-	// SeenMax is how many ids the seen set keeps, default 50,000 (D33).
+	// SeenMax is how many ids the seen set keeps, default 50,000.
 	SeenMax int
 	// DeferredMax and DeferredMaxBytes bound what is deferred, defaults 100,000 and
 	// 256 MiB.
