@@ -2,10 +2,10 @@ package fanout
 
 import "iter"
 
-// bloom is a Bloom filter whose single hash is the key itself. It rules out a
-// key for a tenth of the cost of a map lookup: an event has a dozen keys, usually
-// only one is indexed, and with 10,000 filters the map is not in the CPU cache.
-// With 16 to 32 bits per key, the false positive rate is at most 1 in 16.
+// bloom is a Bloom filter whose single hash is the key itself. It rules out a key for a tenth
+// of the cost of a map lookup: an event has a dozen keys (hashes under which filters may be
+// indexed), usually only one is indexed, and with 10,000 filters the map is not in the CPU
+// cache. With 16 to 32 bits per key, the false positive rate is at most 1 in 16.
 type bloom struct {
 	bits    []uint64 // the length is a power of two
 	added   int      // keys added, including those removed later
@@ -15,8 +15,9 @@ type bloom struct {
 const (
 	bloomKeys  = 4  // capacity of one word
 	bloomWords = 16 // minimum size
-	// bloomMaxKeys bounds a rebuild to about a millisecond. A filter of more keys
-	// lets all pass, which costs little: a route has only keys that are indexed.
+	// bloomMaxKeys bounds a rebuild to about a millisecond. A Bloom filter with more keys rules
+	// out none. That costs little, because the router has usually narrowed an event's keys to
+	// those that some loop has indexed.
 	bloomMaxKeys = 1 << 15
 )
 

@@ -97,8 +97,9 @@ func (m *Member) distance() distance {
 	return distanceNear
 }
 
-// readyQueue holds the members of one distance that are in CatchUp or load a snapshot,
-// and are able to write. Their accounts take turns. The zero value is empty.
+// readyQueue holds members that are catching up or loading a snapshot, and whose sockets have
+// room. There is one for each distance (how much a member has left to read). The accounts that
+// the members belong to take turns. The zero value is empty.
 type readyQueue struct {
 	accounts map[*share.Account]*accountQueue
 	turns    fifo[*accountQueue]
@@ -157,10 +158,10 @@ func (cu *catchUp) hasReady() bool {
 	return len(cu.ready[distanceNear].accounts)+len(cu.ready[distanceUnknown].accounts)+len(cu.ready[distanceFar].accounts) > 0
 }
 
-// feedReady gives each ready member of one distance a turn to catch up. An account's members
-// are served until the deadline, and the next call starts with the next account. So accounts
-// get equal time, however costly their members are. It returns false if the deadline came
-// first.
+// feedReady gives a turn to catch up to each member that can write and is at distance d (a
+// class of how much is left to read). An account's members are served until the deadline, and
+// the next call starts with the next account. So accounts get equal time, however costly their
+// members are. It returns false if the deadline came first.
 func (cu *catchUp) feedReady(d distance, deadline time.Time) bool {
 	q := &cu.ready[d]
 	for range q.turns.len() {

@@ -105,8 +105,9 @@ func (t *task) add(f From, before stream.Pos) {
 }
 
 // feed lets a member catch up until its socket is full, it goes live, it must wait for the
-// matcher, or the deadline passes. d is the queue that it was taken from. If it proves to be
-// further away than that, it is requeued at once.
+// matcher, or the deadline passes. d is the queue that it was taken from; members are queued by
+// how much they have left to read. If it proves to have more left than d stands for, it is
+// requeued at once.
 func (m *Member) feed(d distance, deadline time.Time) {
 	for m.state == stateCatchUp && !m.behind() && !m.out.dead {
 		if !m.feedStep() {
@@ -339,8 +340,8 @@ func (t *task) listSessions() int {
 	return 0
 }
 
-// nextSession begins the next session of the task, with its gap frame if it is
-// exhausted. It returns false when none is left.
+// nextSession makes the next session of the replay t the current one. It returns false when
+// none is left.
 func (m *Member) nextSession(t *task) bool {
 	switch {
 	case len(t.from) > 0:
@@ -376,9 +377,9 @@ func (m *Member) replaySession(t *task, b *Batch) int {
 	return n
 }
 
-// reportGap appends the gap frame that the replay r needs, if any, and returns the work done,
-// counted in entries. A session that the reader may not see is answered like an unknown one
-// (R169, R623).
+// reportGap appends a gap frame, which tells the client that events it asked for are no longer
+// held, if the session replay r needs one. It returns the work done, counted in entries. A
+// session that the reader may not see is answered like an unknown one (R169, R623).
 func (m *Member) reportGap(t *task, b *Batch, r *resume) int {
 	if !r.exhausted && r.after.Seq < 0 {
 		return 0

@@ -14,8 +14,8 @@ type Cursor struct {
 	Archive Archive
 	// Framer builds the subscription's frames.
 	Framer stream.Framer
-	// Trailer, unless it is 0, is the form of a frame that ends each batch. It is
-	// made from the subscription's last entry in that batch.
+	// Trailer, unless it is 0, makes each batch end with an extra frame, and selects that
+	// frame's format. The frame is made from the subscription's last entry in the batch.
 	Trailer stream.Form
 
 	since stream.Pos // the log's next position when it subscribed
@@ -99,8 +99,8 @@ func (m *Member) notePlace(e *stream.Entry, undelivered bool) {
 	}
 }
 
-// forgetPlace clears the place that notePlace recorded. It is called when the member joins a
-// group, because a live member's place follows from the group's.
+// forgetPlace clears the log position saved in the member's Cursor. It is called when the
+// member joins a group, because a live member's position follows from the group's.
 func (m *Member) forgetPlace() {
 	if s := m.cursorSub(); s != nil {
 		s.Cursor.entry, s.Cursor.known = nil, false
@@ -206,9 +206,10 @@ func (b *Batch) appendTrailer() {
 	}
 }
 
-// trailerOf returns the trailer (see Cursor.Trailer) that must follow recs, if one must. The
-// trailer takes the group's next record number even if only one member gets it, because
-// lagBatch relies on those numbers being unique.
+// trailerOf returns the record of the frame that ends a batch of recs, if one of them is for a
+// subscription that wants such a frame (Cursor.Trailer). It takes the group's next record
+// number even if only one member gets it, because lagBatch relies on record numbers being
+// unique.
 func (g *Group) trailerOf(recs []Record) (r Record, ok bool) {
 	for i := len(recs) - 1; i >= 0 && g.trailer; i-- {
 		if sub := g.subs[recs[i].sub]; sub.Cursor != nil {

@@ -60,9 +60,9 @@ func (m *Member) Delivered() []Position {
 	return out
 }
 
-// undo is given a record that was not sent. It rolls the position of the record's session in
-// all back to the entry before it, unless seen shows that an earlier unsent record has already
-// done so.
+// undo corrects all, the last delivered position in each session, for a record r that was not
+// sent: the position of r's session goes back to the entry before r. Only a session's first
+// unsent record may do that, so seen lists the sessions that are already corrected.
 func (m *Member) undo(r *Record, all positions[memberPosKey], seen map[memberPosKey]bool) {
 	if r.entry == nil || !r.entry.Sequenced {
 		return
@@ -107,10 +107,10 @@ func (m *Member) ownPrev(r *Record) position {
 	return m.former.before[m.ownKey(r)]
 }
 
-// foldPositions merges the group's position in each session into the member's own (m.base).
-// The group's positions include records that the member has not received, so it rolls those
-// back: rest, which the member did not queue, and the records that are still in the group's
-// batches.
+// foldPositions merges the group's position (last matched entry) in each session into the
+// member's own (m.base). The group's positions include records that the member has not
+// received, so it rolls those back: rest, which the member did not queue, and the records that
+// are still in the group's batches.
 func (m *Member) foldPositions(rest []Record) {
 	sealed, open := m.unserved()
 	undo := slices.Concat(rest, sealed, open)
@@ -146,9 +146,10 @@ func (m *Member) foldPositions(rest []Record) {
 	m.base = all
 }
 
-// rebase is called when a live member has caught up after events were shed. It gives the
-// member its own copy of the group's positions, without the shed events, as if it had just
-// joined. The prev field of the group's later records is then valid for the member again.
+// rebase is called when a live member has caught up after events were shed (dropped because it
+// had stalled). It gives the member its own copy of the group's last position in each session,
+// without the shed events, as if it had just joined. In the group's later records, prev (the
+// session's previous entry) is then valid for the member again.
 func (m *Member) rebase() {
 	if m.group.track {
 		m.foldPositions(nil)

@@ -34,6 +34,12 @@
 //
 // Each turn matches before it writes, so a busy loop makes larger batches by itself.
 //
+// The protocol classifies an event when it makes the [stream.Entry]. An urgent entry never
+// waits for a subscription's delay; all others are routine. A droppable entry may be dropped
+// for a subscriber that has stopped reading. In the aep protocol, questions, commands, their
+// acknowledgements and events of severity error or above are urgent, and events of severity
+// info or below are droppable.
+//
 // # A new subscriber
 //
 // A member that subscribes starts in the state CatchUp. Subscribe notes where the log ends.
@@ -65,7 +71,11 @@
 // events that are marked as droppable are shed (dropped), and the subscriber is told how many
 // if it reads again. Other events are still queued. Above Limits.HardBytes, the member is
 // disconnected. Its [Owner] is notified, and can tell the client where to resume
-// ([Member.Delivered]).
+// ([Member.Delivered]). If StallAfter is zero, every member that lags counts as stalled.
+//
+// This package has no timeout that disconnects a stalled member that stays under the limits or
+// has a [Cursor]. Package serve has one: a connection whose peer accepts none of its unsent
+// output for serve.StallTimeout (90 s, unless the protocol sets its own) is closed (R424).
 //
 // # A subscriber that starts before the log
 //
@@ -88,6 +98,10 @@
 // written ([Set.NoisyFrom]). All publishers wait while the loop is overloaded
 // ([Set.BehindFrom]). A full batch normally stops the matching. If the publishers wait
 // instead, matching continues, and the batch is written in pieces.
+//
+// The caller says which entries are noisy (Set.IsFlood). In the aep surface, the noisy
+// publisher is a whole fleet (a group of agents and people, such as one team), not one
+// connection.
 //
 // # Replies and compression
 //
@@ -114,12 +128,14 @@
 // # Invariants
 //
 // The specification is the relay contract, sections 8, 12.4 (R324 to R329) and 15, and the
-// contract of the delay.
+// contract of the delay. R numbers are rules in docs/protocols, and CORE numbers are
+// invariants in ARCHITECTURE.md.
 //
 //   - FANOUT-1 (CORE-2): a subscription receives each selected entry once and in order
 //     (session order for replay, ingest order for live and Resume), or else a gap, shed
 //     events or a disconnection is reported. A subscription whose replay is interrupted
-//     receives nothing more. A member in CatchUp skips withdrawn entries without a report.
+//     receives nothing more. A member in CatchUp skips withdrawn entries (those that
+//     [stream.Log.Withdraw] has hidden, such as erased events) without a report.
 //   - FANOUT-2 (CORE-4): no step holds up the loop. A set checks the clock every LookWrites
 //     writes, every few hundred selectors, after each compressed unit, and after each step of
 //     catching up. Iterating over the members that are behind copies no list.
@@ -147,7 +163,8 @@
 //   - FANOUT-9: no low-priority work starves. Each kind (catching up from each distance,
 //     checking for stalls, skipping unmatched entries) runs first in at least one round of
 //     eight. Within a distance, accounts take turns, and an account's members are served in
-//     the order of their arrival.
+//     the order of their arrival. A distance is a class of members by how much they have left
+//     to read: near, unknown or far.
 //
 // Some consequences are easy to miss:
 //
@@ -173,6 +190,10 @@
 // # Where to change what
 //
 //	the path of an event, the order of work in a turn  turn.go: Set.Drain
+//	which aep events are urgent                        codec/aep/delay.go: Event.Urgent
+//	which aep events are droppable                     internal/aep/entry/entry.go
+//	which updates of aep listings are urgent           internal/aep/listing: rowChange.entry
+//	which aep fleets are noisy                         internal/aep/store/noisy.go
 //	which loops are woken                              wake.go: router
 //	which groups get an entry                          matcher.go: matcher; index.go
 //	which members share a group                        group.go: appendGroupKey
@@ -184,6 +205,7 @@
 //	when a consumer counts as stalled                  slow.go: slowConsumers
 //	when events are shed or a member is disconnected   slow_queue.go: Member.enqueue;
 //	                                                   slow_selfpaced.go: Member.queueStalled
+//	when a stalled connection times out                engine/serve/deadline.go: checkStall
 //	the default limits                                 set.go: Limits
 //	joining, leaving and disconnecting                 join.go
 //	the positions reported at a disconnection          delivered.go: Member.Delivered

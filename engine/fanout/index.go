@@ -20,9 +20,9 @@ type Selector interface {
 	Canonical() string
 }
 
-// Index finds the subscriptions that an event may match without trying them all:
-// each is stored under the keys of its most selective equality. The zero value
-// is empty. It is not safe for concurrent use.
+// Index finds the subscriptions that an event may match without trying them all. Each is stored
+// under the keys (hashes of the accepted values) of the most selective equality test in its
+// filter. The zero value is empty. It is not safe for concurrent use.
 type Index[T any] struct {
 	byKey   map[uint64][]indexSlot[T]
 	bloom   bloom          // the keys of byKey

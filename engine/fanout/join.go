@@ -9,8 +9,9 @@ func (s *Set) join(m *Member) {
 	}
 }
 
-// leaveGroup removes a live member from its group and copies the group's
-// positions. undo lists records of a batch that it will not receive.
+// leaveGroup removes a live member from its group, and gives it a copy of the group's last
+// position in each session. undo lists records of a batch that the member will not receive,
+// which those positions must not include.
 func (m *Member) leaveGroup(undo []Record) {
 	l := &formerGroup{subs: m.subs}
 	if m.group.track {

@@ -30,10 +30,11 @@ func (s *Set) eachBehind(limit int, f func(*Member)) (count int) {
 	return int(int64(count)*int64(s.slow.watched.len())/int64(max(seen, 1))) + s.catchUp.members.len()
 }
 
-// SampleCursors calls f for each subscription with a Cursor whose member is catching up.
-// reached is the entry that the subscription has got to, or nil if only its Archive knows the
-// place. If many thousands are catching up, it visits those that have been behind longest.
-// weight is how many members each visited one represents. Loop only.
+// SampleCursors calls f for each subscription with a Cursor (one that can read from an Archive)
+// whose member is catching up. reached is the entry that the subscription has got to, or nil if
+// only its Archive knows how far it is. If many thousands are catching up, it visits only those
+// that have been behind longest, and weight is how many members each of them represents. Loop
+// only.
 func (s *Set) SampleCursors(f func(a Archive, reached *stream.Entry)) (weight float64) {
 	seen := s.catchUp.members.oldest(backlogSample, func(m *Member) {
 		sub := m.cursorSub()

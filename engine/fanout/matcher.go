@@ -127,9 +127,10 @@ func (mt *matcher) setCursor(p stream.Pos) {
 // hasUnmatched reports whether the log has entries to match.
 func (mt *matcher) hasUnmatched() bool { return mt.active.Load() && mt.log.Next() != mt.cursor }
 
-// skip returns the first position in [p, end) that a group may select, or else
-// end, and the size of the entries before it. It reads no routed entry, and
-// passes a block without a match in one step.
+// skip returns the first position in [p, end) that a group may select, or else end, and the
+// size of the entries before it. The router records which loops may match each entry, in
+// blocks. skip reads no entry that has such a record, and passes a block without a match in one
+// step.
 func (mt *matcher) skip(p, end stream.Pos) (_ stream.Pos, bytes int64) {
 	for p < end && len(mt.index.scan) == 0 {
 		b := mt.routesAt(p)
@@ -152,8 +153,9 @@ func (mt *matcher) skip(p, end stream.Pos) (_ stream.Pos, bytes int64) {
 	return p, bytes
 }
 
-// routesAt returns the block with the route of p, which must be below the log's
-// next position. It returns nil if the set has to look at the entry itself.
+// routesAt returns the router's block that records which loops may match the entry at p. p must
+// be below the log's next position. It returns nil if there is no usable record, so that the
+// set has to look at the entry itself.
 func (mt *matcher) routesAt(p stream.Pos) *routeBlock {
 	if mt.router == nil || p < mt.routedFrom {
 		return nil
@@ -173,9 +175,10 @@ func (mt *matcher) candidates(e *stream.Entry) []groupSub {
 	return mt.index.Lookup(e.Event)
 }
 
-// announce tells the router that the item it was added to the index or removed from it.
-// Entries that were routed earlier were not compared with a new item's keys, so the matcher
-// must look at those entries itself.
+// announce tells the router, which decides what loops an entry wakes, that a subscription (it)
+// was added to this loop's index or removed from it. Entries that the router has already
+// handled were not compared with a new subscription's index keys, so the matcher must look at
+// those entries itself.
 func (mt *matcher) announce(it *IndexItem[groupSub], added bool) {
 	r := mt.router
 	if r == nil {
@@ -219,16 +222,17 @@ func (mt *matcher) servedUpTo(m *Member) stream.Pos {
 }
 
 // undeliveredFrom returns the first position before h whose entry may still have to be
-// delivered to a live member, or h if there is none. It consults the router, because the
-// cursor of a loop that was not woken can be far behind without anything being undelivered.
+// delivered to a live member, or h if there is none. It skips the entries that the router has
+// ruled out for this loop, because the cursor of a loop that was not woken can be far behind
+// without anything being undelivered.
 func (mt *matcher) undeliveredFrom(m *Member, h stream.Pos) stream.Pos {
 	p, _ := mt.skip(mt.servedUpTo(m), h)
 	return p
 }
 
 // addMember puts m into a group with the same subscriptions, and reports whether it had to
-// create one. Groups with equal keys form a circular list in which those with room come first,
-// so only the first one has to be tried.
+// create one. Groups with equal subscriptions and compression form a circular list in which
+// those with room come first, so only the first one has to be tried.
 func (mt *matcher) addMember(m *Member) (created bool) {
 	mt.key = appendGroupKey(mt.key[:0], m)
 	g := mt.groups[string(mt.key)]

@@ -103,16 +103,18 @@ type Plan struct {
 	// Resume, when set, is used instead of the fields above.
 	Resume *Resume
 
-	// Sources, when set, returns the buffers to replay instead of the Set's: at
-	// least one, all on the Set's log. Subscribe calls it after fixing where live
-	// delivery starts, so buffers created meanwhile are not missed. A position for
-	// a name that several of them know replays each such session whole.
+	// Sources, when set, returns the buffers to replay instead of the Set's: at least one, all
+	// on the Set's log. Subscribe calls it after fixing where live delivery starts, so buffers
+	// created meanwhile are not missed. If the client resumes a session whose name occurs in
+	// several of the buffers, its position is ambiguous, so each of those sessions is replayed
+	// whole.
 	Sources func() []*session.Buffers
 	// Permit, when set, hides sessions from gap frames and from Resume.
 	Permit Permit
-	// Candidates, if set, let All and Resume skip entries of the buffers. They are like the
-	// result of Selector.Candidates, but may leave out keys that only distinguish one of
-	// Sources from another. Shared, immutable.
+	// Candidates, if set, let a replay for All or Resume skip buffered entries that cannot
+	// match. As with Selector.Candidates, a matching entry has at least one key (index hash)
+	// from each set. But they may leave out keys that only distinguish one of Sources from
+	// another. Shared, immutable.
 	Candidates [][]uint64
 }
 

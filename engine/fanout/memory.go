@@ -136,9 +136,9 @@ func (m *Member) SizeBytes() int64 {
 	return own + list
 }
 
-// Retain charges the member for a selector that its owner keeps in order to start mirrors. The
-// charge applies even while no mirror is running. s replaces the selector of an earlier call,
-// and may be nil.
+// Retain charges the member's account for the memory of a selector that its owner keeps in
+// order to start mirrors (subscriptions to a state). The charge applies even while no mirror is
+// running. s replaces the selector of an earlier call, and may be nil.
 func (m *Member) Retain(s Selector) {
 	if b := m.set.memory.chargeOf(m); b != nil {
 		b.retained = s
@@ -154,9 +154,10 @@ func (b *charge) waitingSelector(m *Member) Selector {
 	return b.retained
 }
 
-// measure estimates the memory of the member's subscriptions and replays. own is what only
-// this member uses, and list is what it shares with members that have equal subscriptions.
-// waiting is a retained selector to include, or nil.
+// measure estimates the memory of the member's subscriptions and replays. own is what only this
+// member uses, and list is what it shares with members that have equal subscriptions. waiting,
+// unless it is nil, is a selector that the owner keeps for later use (see Retain), and is
+// counted too.
 func (m *Member) measure(waiting Selector) (own, list int64) {
 	if m.state == stateEnded {
 		return 0, 0

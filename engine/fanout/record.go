@@ -98,8 +98,8 @@ type run struct {
 	encoded *Batch
 }
 
-// runQueue is the queue of a lagging member: a FIFO of runs. It refers to records that the
-// group shares, and holds no copies of frames.
+// runQueue is the queue of a lagging member: a FIFO of runs, each a sequence of records from
+// one batch. It refers to records that the group shares, and holds no copies of frames.
 type runQueue struct {
 	runs  []run
 	head  int

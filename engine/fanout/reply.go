@@ -137,8 +137,9 @@ func (m *Member) Urgent(frame []byte) bool {
 	return true
 }
 
-// sendReplies sends the replies whose barrier is not after p. Small ones share
-// a write, so that thousands of them do not hold up the loop.
+// sendReplies sends the replies that need only follow entries before p. (A reply's barrier is
+// where the log ended when its request came.) Small replies share a write, so that thousands of
+// them do not hold up the loop.
 func (m *Member) sendReplies(p stream.Pos) {
 	due := func() bool { return m.replies.count() > 0 && m.replies.list[0].barrier <= p }
 	for due() {

@@ -16,9 +16,10 @@ const scansPerEntry = 32
 type Resume struct {
 	// Last is the last event that the peer received.
 	Last From
-	// Unordered, if set, reports whether Last, held at the given log position, may
-	// have been sent out of arrival order. If so, it says nothing about other
-	// sessions and everything held is replayed. It is called inside Subscribe.
+	// Unordered, if set, reports whether Last (the client's last event), found at the given log
+	// position, may have been sent out of arrival order. If so, Last does not show how far the
+	// client got in other sessions, and everything in the buffers is replayed. It is called
+	// inside Subscribe.
 	Unordered func(stream.Pos) bool
 	// Sessions, unless empty, are the only sessions that the selector can match.
 	// Gaps in others are not reported. Shared, immutable.
@@ -53,8 +54,9 @@ func (m *Member) planResume(t *task, r *Resume) {
 	t.beginMerge(at+1, r.Sessions)
 }
 
-// beginMerge makes t replay the buffers in arrival order. It skips the entries that the
-// selector cannot match, and the gaps that the permit cannot reveal.
+// beginMerge makes t replay the session buffers merged in arrival order. It skips the entries
+// that the selector cannot match, and the gaps (lost events) in sessions that the reader has no
+// permission to know of.
 func (t *task) beginMerge(from stream.Pos, sessions []string) {
 	interest := session.Interest{Entries: t.candidates}
 	if keyed, ok := t.permit.(Selector); ok {

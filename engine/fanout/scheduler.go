@@ -72,8 +72,8 @@ func (sc *scheduler) init(lp *loop.Loop, log *stream.Log, limits Limits) {
 func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *step, members int) {
 	switch {
 	case p.size >= sc.limits.BatchBytes && sc.mayOverflow(sub, step):
-		// The batch is full, but the publishers can be held back instead of the matching. So
-		// an urgent entry further on in the log need not wait for this write.
+		// The batch is full, but the publishers can be made to wait for its write, so matching
+		// need not stop. An urgent entry further on in the log is then not delayed.
 		sc.scheduleOverflow(p, e, step.noisy)
 	case p.size >= sc.limits.BatchBytes && (!sub.mirrors || int64(p.size) >= sc.mirrorBatchBytes()):
 		// A full batch stops the matching for every group of the loop, so it is written
@@ -97,15 +97,16 @@ func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *s
 		sc.makeDue(p, rankRoutine, e.Pos())
 	case p.delay == 0 || sub.DelayMillis < p.delay || step.arrival.Before(p.arrival):
 		// The first record sets the timer. A later one can be due earlier if its subscription
-		// has a shorter delay, or if it arrived earlier: a commit is ordered by fleet, not by
-		// time.
+		// has a shorter delay, or if it arrived earlier: entries that are appended together are
+		// ordered by fleet (group of publishers), not by time.
 		sc.hold(p, e, sub.DelayMillis, step, members)
 	}
 }
 
-// mirrorBatchBytes replaces BatchBytes for a mirror. Its entries come in bursts, and with
-// small batches the matching of other events would stop until the whole burst was written. The
-// size stays below SoftBytes, above which a lagging member's mirror may need a new snapshot.
+// mirrorBatchBytes replaces BatchBytes as the size of a full batch for a mirror (subscription
+// to a state). Its entries come in bursts, and with small batches the matching of other events
+// would stop until the whole burst was written. The size stays below SoftBytes, above which a
+// lagging member's mirror may need a new snapshot.
 func (sc *scheduler) mirrorBatchBytes() int64 { return sc.limits.SoftBytes * 3 / 4 }
 
 // hold sets the timer of p so that e is written within millis of its arrival, unless the timer
@@ -137,8 +138,8 @@ func (sc *scheduler) hold(p *unsentBatch, e *stream.Entry, millis uint16, step *
 	p.delay, p.arrival = millis, arrival
 }
 
-// makeDue makes p ready to be written, with at least the rank to. cause is the entry that is
-// responsible, from which the batch's latency is measured.
+// makeDue makes p ready to be written, and raises its rank (write priority) to at least "to".
+// cause is the entry that is responsible, from which the batch's latency is measured.
 func (sc *scheduler) makeDue(p *unsentBatch, to rank, cause stream.Pos) {
 	if p.rank == rankHeld {
 		p.cause, p.planned = cause, 0
@@ -147,9 +148,9 @@ func (sc *scheduler) makeDue(p *unsentBatch, to rank, cause stream.Pos) {
 	sc.raise(p, to)
 }
 
-// raise gives p at least the rank to. A group has only one batch in the due lists at a time.
-// So if the group still has a sealed batch, that one is raised too, and p is queued when it
-// has been written.
+// raise lifts the rank (write priority) of p to at least "to". A group has only one batch in
+// the lists of due batches at a time. So if the group still has a sealed batch (one that is
+// being written), that one is raised too, and p is queued when it has been written.
 func (sc *scheduler) raise(p *unsentBatch, to rank) {
 	if p.rank >= to {
 		return
@@ -193,7 +194,8 @@ func (sc *scheduler) queueOpen(g *Group) {
 }
 
 // nextDue returns the batch to write next, or nil if none is due. That is the first batch of
-// the highest rank. If oldest is true, it is the oldest of the ranks' first batches instead.
+// the highest rank (write priority). If oldest is true, it is the oldest of the ranks' first
+// batches instead.
 func (sc *scheduler) nextDue(oldest bool, matched logOffset) (next *unsentBatch) {
 	lowest := sc.lowestDue(matched)
 	for r := rankAwaited; r >= lowest; r-- {
@@ -211,8 +213,9 @@ func (sc *scheduler) dueCount(matched logOffset) (n int) {
 	return n
 }
 
-// lowestDue returns the lowest rank that may be written now. During a pause routine batches
-// wait, unless matching is blocked until one of them is written.
+// lowestDue returns the lowest rank (write priority) that may be written now. While a busy loop
+// pauses to let routine batches grow (see endPass), they wait, unless matching is blocked until
+// one of them is written.
 func (sc *scheduler) lowestDue(matched logOffset) rank {
 	if sc.pause.Scheduled() && !sc.blocked(matched) {
 		return rankUrgent

@@ -7,9 +7,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// lateAfter is how long awaited batches may be due without a break before the loop counts as
-// behind. A relay at its highest sustainable rate seldom reaches it, so publishers are held
-// back only under real overload.
+// lateAfter is how long the loop may have awaited batches (those that somebody is blocked on)
+// due without a break before it counts as behind. A relay at its highest sustainable rate
+// seldom reaches it, so publishers are held back only under real overload.
 const lateAfter = 40 * time.Millisecond
 
 // behind tracks whether the loop needs publishers to slow down (R2711). Any one of three
@@ -32,7 +32,8 @@ type behind struct {
 }
 
 // noteUnwritten is called when a turn's time is up while batches are still due. It starts or
-// continues the measurement of how long awaited batches have been waiting.
+// continues the measurement of how long awaited batches (those that somebody is blocked on)
+// have been waiting.
 func (sc *scheduler) noteUnwritten() {
 	if sc.due[rankAwaited].head == nil {
 		return
@@ -79,16 +80,17 @@ type noisyBatches struct {
 	from atomic.Uint64 // noisyAt of the first of due, or 0
 }
 
-// noisyIsDue reports whether e, which comes from a noisy publisher, makes p due now. It does
-// once p is half full, even if sub allows a delay, so that the publisher is held back before
-// the batch fills up. Otherwise e is scheduled like any routine entry.
+// noisyIsDue reports whether e, which comes from a noisy publisher (one that sends far more
+// than the others), makes p due now. It does once p is half full, even if sub allows a delay,
+// so that the publisher is held back before the batch fills up. Otherwise e is scheduled like
+// any routine entry.
 func (sc *scheduler) noisyIsDue(p *unsentBatch, e *stream.Entry, sub *Sub) bool {
 	mayWait := !e.Urgent && sub.DelayMillis > 0 && p.size < sc.limits.BatchBytes/2
 	return !mayWait
 }
 
-// scheduleNoisy makes p due with routine priority because of a noisy publisher's entry, and
-// lists it so that the publisher waits until it is written.
+// scheduleNoisy makes p due with routine priority because of e, whose publisher is noisy (sends
+// far more than the others). It lists p so that the publisher waits until it is written.
 func (sc *scheduler) scheduleNoisy(p *unsentBatch, e *stream.Entry) {
 	sc.makeDue(p, rankRoutine, e.Pos())
 	if p.noisyAt == 0 {
@@ -129,8 +131,8 @@ func (sc *scheduler) mayOverflow(sub *Sub, step *step) bool {
 }
 
 // scheduleOverflow schedules p after an entry has taken it to BatchBytes or beyond. If the
-// entry's publisher is noisy, only that publisher waits for the write. Otherwise all
-// publishers do, so the batch is written ahead of routine ones.
+// entry's publisher is noisy (sends far more than the others), only that publisher waits for
+// the write. Otherwise all publishers do, so the batch is written ahead of routine ones.
 func (sc *scheduler) scheduleOverflow(p *unsentBatch, e *stream.Entry, noisy bool) {
 	p.overflow++
 	sc.overflow.records++

@@ -204,8 +204,8 @@ func popSpare[T any](list *[]T) (v T) {
 }
 
 // recordsFrom returns the records of a batch whose entries are at position p or later. Records
-// are in order of position, except that a trailer comes last and may belong to any earlier
-// entry.
+// are in order of position, except that a trailer (the extra frame of Cursor.Trailer) comes
+// last and may belong to any earlier entry.
 func recordsFrom(recs []Record, p stream.Pos) []Record {
 	if len(recs) == 0 || recs[0].entry.Pos() >= p {
 		return recs

@@ -54,8 +54,8 @@ type flushSleep struct {
 
 	// Atomic.
 	on atomic.Bool
-	// skipped is when the first wake-up was skipped, in nanoseconds since the loop started,
-	// plus one. It is 0 if none was skipped.
+	// skipped is when an appended entry first refrained from waking the sleeping loop, in
+	// nanoseconds since the loop started, plus one. It is 0 if no wake-up was skipped.
 	skipped atomic.Int64
 }
 

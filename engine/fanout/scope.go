@@ -62,8 +62,9 @@ func (t *task) holders(name string) (holders []*session.Buffers) {
 	return holders
 }
 
-// widen makes r replay its whole session and report any loss. It is used when several sources
-// have a session of that name, so that the peer's position may belong to a different one.
+// widen makes r replay its whole session, and report any events that the buffer has lost. It is
+// used when several sets of buffers (Plan.Sources) have a session of that name, so that the
+// position from which the peer resumes may belong to a different session.
 func (r *resume) widen(before stream.Pos) {
 	r.replay, _, _ = r.buffers.Start(r.name, stream.Sequence{Seq: -1}, before)
 	if step, _ := r.buffers.Merge(1, before, []string{r.name}).Next(); step.Gap && r.after.Seq >= 0 {

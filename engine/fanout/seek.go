@@ -14,11 +14,13 @@ const (
 	// minSeekEntries is the fewest entries to read for which it pays to ask selectors for
 	// their keys.
 	minSeekEntries = 8
-	// maxSeekKeys bounds the keys of a member that seeks. Looking up more in each block
-	// would take as long as testing its entries.
+	// maxSeekKeys is the most index keys that a member's filters may have for it to search the
+	// log through the inverted index. Looking up more in each block of the log would take as
+	// long as testing the block's entries.
 	maxSeekKeys = 8 * stream.BlockEntries
-	// sweepEvery is the time between sweeps. Postings are freed at most two sweeps after their
-	// last use, so consumers that reconnect at about the same time share them.
+	// sweepEvery is the time between sweeps, which free the unused parts of the log's inverted
+	// index. A part is freed at most two sweeps after its last use, so consumers that reconnect
+	// at about the same time share it.
 	sweepEvery = 10 * time.Second
 )
 
@@ -54,7 +56,8 @@ func (k *seeker) init(lp *loop.Loop, log *stream.Log) {
 }
 
 // begin prepares the seeker for one step of reading for subs, and returns it. If they are the
-// subscriptions of the previous step, it keeps their keys and the candidates found so far.
+// subscriptions of the previous step, it keeps their index keys and the candidate entries found
+// so far.
 func (k *seeker) begin(eager bool, subs ...*Sub) *seeker {
 	reading := k.spare[:0]
 	for _, sub := range subs {
@@ -86,8 +89,8 @@ func (k *seeker) reset() {
 // spent reports whether the step has done its share of work (FANOUT-2).
 func (k *seeker) spent() bool { return k.work >= feedEntries }
 
-// late reports whether the deadline has passed. It reads the clock only once a step's share of
-// work is done, and then starts counting anew.
+// late reports whether the deadline has passed. It reads the clock only once for every
+// feedEntries units of work (about one tested entry each), and returns false in between.
 func (k *seeker) late(deadline time.Time) bool {
 	if !k.spent() {
 		return false
@@ -98,9 +101,9 @@ func (k *seeker) late(deadline time.Time) bool {
 
 // after returns the next position to test after p, which the caller has just tested. selected
 // is the result of that test. No entry in between can match. It never skips the last entry
-// before limit, because a Cursor needs that entry to record its place.
+// before limit, because a Cursor needs that entry to record how far it has read.
 //
-// As long as every entry is selected, it neither uses nor builds postings.
+// As long as every entry is selected, it neither uses nor builds the inverted index.
 func (k *seeker) after(p, limit stream.Pos, selected bool) stream.Pos {
 	k.tested++
 	k.work += max(len(k.subs), 1)
@@ -137,8 +140,9 @@ func (k *seeker) firstMark(p stream.Pos) stream.Pos {
 	return k.end
 }
 
-// markBlock finds the candidates from p to the end of its block. It returns false if
-// the subscriptions do better without postings.
+// markBlock uses the log's inverted index to set a bit in k.marks for each entry that may
+// match, from p to the end of its block. It returns false if testing every entry is cheaper for
+// these subscriptions.
 func (k *seeker) markBlock(p, limit stream.Pos) bool {
 	if len(k.keys) == 0 && !k.loadKeys(int(limit-p)) {
 		return false
@@ -184,8 +188,9 @@ func (k *seeker) lookUp(list *postings.List, sets [][]uint64, from int) (served 
 	return served
 }
 
-// loadKeys asks the selectors for their keys, and reports whether using the keys is cheaper
-// than testing the given number of entries. Making a key costs about as much as one test.
+// loadKeys asks the selectors for their keys in the inverted index, and reports whether using
+// the keys is cheaper than testing the given number of entries. Making a key costs about as
+// much as one test.
 func (k *seeker) loadKeys(entries int) bool {
 	if entries < minSeekEntries {
 		return false
@@ -206,8 +211,8 @@ func (k *seeker) loadKeys(entries int) bool {
 	return !k.scans
 }
 
-// planSweep schedules a sweep, which frees the log's postings that nobody uses any more. A set
-// that has built postings keeps sweeping until all are freed.
+// planSweep schedules a sweep, which frees the parts of the log's inverted index that nobody
+// uses any more. A set that has built some keeps sweeping until all are freed.
 func (k *seeker) planSweep() {
 	if !k.sweepTimer.Scheduled() {
 		k.lp.Schedule(&k.sweepTimer, k.lp.Now().Add(sweepEvery))

@@ -122,8 +122,9 @@ func (m *Member) check() {
 		s.slow.unwatch(m)
 		return
 	}
-	// A self-paced member gets no batches, so enqueue never applies the limits to it.
-	// skipUnmatched does that: once now, and again whenever the log has advanced.
+	// A self-paced member has left its group and reads the log by itself, so enqueue never
+	// applies the limits on unsent bytes to it. If it has just stalled, skipUnmatched does
+	// that: once now, and again whenever the log has advanced.
 	if s.slow.recordProgress(m) && m.selfPaced {
 		s.catchUp.skipSoon(m)
 	}

@@ -43,8 +43,8 @@ func (m *Member) enqueue(b *Batch) {
 }
 
 // push queues one record. Its prev field names the group's previous entry in the session. If
-// that entry was shed for this member, a copy is queued whose prev names the last entry that
-// the member did get.
+// that entry was shed (dropped) for this member, a copy is queued whose prev names the last
+// entry that the member did get.
 func (m *Member) push(one []Record) {
 	r := &one[0]
 	if at, ok := m.lag.dropped[r.key()]; ok {
@@ -58,8 +58,9 @@ func (m *Member) push(one []Record) {
 	m.lag.queue.push(one, int64(r.size), nil)
 }
 
-// shedRecord drops r instead of queueing it. For a tracked subscription it remembers the
-// member's last position in that session, so that Delivered does not report the dropped entry.
+// shedRecord drops r instead of queueing it. If the subscription tracks positions (Sub.Track),
+// it remembers the member's last position in that session, so that Delivered does not report
+// the dropped entry.
 func (m *Member) shedRecord(r *Record) {
 	l := m.lag
 	m.countShed(1)
@@ -104,8 +105,8 @@ func (m *Member) Writable() {
 	}
 }
 
-// sendLagBatch moves the head of the queue to the output. Only members with
-// nothing shed share batches, because shedding changes the records.
+// sendLagBatch moves the head of the queue to the output. Only members that have had no events
+// shed (dropped) share batches, because shedding changes the queued records.
 func (m *Member) sendLagBatch() {
 	if o, ok := m.owner.(EarlyShedOwner); ok && o.WantsShedEarly() {
 		m.reportShed()

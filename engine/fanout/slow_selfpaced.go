@@ -21,18 +21,18 @@ func (m *Member) switchToLog(rest []Record) {
 	}
 }
 
-// lookahead records that the entries in [from, to) hold count frames for a self-paced member,
-// and that all of them are droppable.
+// lookahead records that the log entries in [from, to) hold count frames for a member that
+// reads the log at its own pace, and that all of those frames may be dropped if it stalls.
 type lookahead struct {
 	from, to stream.Pos
 	count    int64
 }
 
-// lookAhead counts the droppable entries ahead of a self-paced member whose cursor has not
-// moved since the last round of skipping. A burst can replace the whole log in less than
-// StallAfter, before the member is known to be stalled. If it then proves to be, the counted
-// entries are reported as shed, and it keeps its connection although the log has discarded
-// them. lookAhead returns false if the deadline came first.
+// lookAhead counts the droppable entries ahead of a self-paced member (one that reads the log
+// by itself) whose cursor has not moved since the last round of skipUnmatched. A burst can
+// replace the whole log in less than StallAfter, before the member is known to be stalled. If
+// it then proves to be, the counted entries are reported as shed, and it keeps its connection
+// although the log has discarded them. lookAhead returns false if the deadline came first.
 func (m *Member) lookAhead(deadline time.Time) (done bool) {
 	s := m.set
 	p := s.slow.watched.get(m)
@@ -66,10 +66,10 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 	return true
 }
 
-// queueStalled moves a self-paced member that has stalled to the matcher's cursor, and applies
-// the limits of a live member to the undelivered entries on the way. Beyond SoftBytes,
-// droppable entries are shed. The others are queued, and beyond HardBytes the member is
-// disconnected. It returns false if the deadline came first.
+// queueStalled moves a stalled member that was reading the log at its own pace to the matcher's
+// cursor, and applies the limits of a live member to the undelivered entries on the way. Beyond
+// SoftBytes, droppable entries are shed (dropped). The others are queued, and beyond HardBytes
+// the member is disconnected. It returns false if the deadline came first.
 func (m *Member) queueStalled(deadline time.Time) bool {
 	s := m.set
 	if m.lag == nil {

@@ -8,22 +8,24 @@ import (
 )
 
 const (
-	// A loop caches up to keptPageBytes of pages, for up to keptPageTime. That lets the
-	// mirrors that start together share pages, and frees the memory soon afterwards.
+	// A loop caches up to keptPageBytes of snapshot pages, for up to keptPageTime. That lets
+	// mirrors (subscriptions to a state) that start together share pages, and frees the memory
+	// soon afterwards.
 	keptPageBytes = 16 << 20
 	keptPageTime  = 2 * time.Second
 	pageOverhead  = 512 // its batch and its place in the table
 )
 
-// Snapshot is a state, or a part of one, as entries that need not be in the log.
-// Each mirror tests them all, unless a [Table] has made it. Shared, immutable.
+// Snapshot is a state, or a part of one, as entries that need not be in the log. Each mirror
+// (subscription to a state) tests them all against its filter, unless the snapshot comes from a
+// [Table], which indexes it. Shared, immutable.
 type Snapshot struct {
 	Entries []*stream.Entry
 	blocks  []*tableBlock // nil without a Table
 }
 
-// page holds the frames that a mirror selects from a consecutive part of a snapshot. Mirrors
-// with equal selectors, forms and codings share it.
+// page holds the frames that a mirror (subscription to a state) selects from a consecutive part
+// of a snapshot. Mirrors with equal selectors, frame formats and compression share it.
 type page struct {
 	batch      *Batch
 	next       int // the entry after the run
@@ -40,8 +42,9 @@ type pageKey struct {
 	coding   uint16
 }
 
-// snapshots holds the mirrors of one loop's members, and caches the pages of snapshots that
-// were sent recently, so that equal mirrors share the work of building them. Owned by the loop.
+// snapshots holds the mirrors (subscriptions to a state) of one loop's members, and caches the
+// pages of snapshots that were sent recently, so that equal mirrors share the work of building
+// them. Owned by the loop.
 //
 // Invariants:
 //
@@ -110,8 +113,10 @@ func (m *Member) sendPage(mi *Mirror) {
 	}
 }
 
-// pageOf returns the mirror's next page. The page is built for its first reader, and built
-// again in compressed form once it has had enough readers to make that worthwhile.
+// pageOf returns the next page (run of frames) of the snapshot that is being sent to mi, a
+// subscription to a state. Equal subscriptions share pages through a cache. A page is built for
+// its first reader, and built again in compressed form once it has had enough readers to make
+// that worthwhile.
 func (m *Member) pageOf(mi *Mirror) *page {
 	s := m.set
 	key := pageKey{mi.Snapshot[0], mi.at, mi.Selector.Canonical(), mi.Form, m.out.coding}
@@ -151,8 +156,9 @@ func (p *page) encode(z *compressor, c *Coding) {
 	}
 }
 
-// readSnapshot appends the mirror's frames to b, from the entry at from until its block
-// ends or the page is full. It returns the entry to go on with.
+// readSnapshot appends to b the frames of the snapshot entries that the subscription mi
+// selects. It starts at index from, and stops at the end of that block of entries or when b
+// holds pageBytes. It returns the index to go on with.
 func (k *seeker) readSnapshot(b *Batch, mi *Mirror, from, pageBytes int) (next int) {
 	snapshot := mi.Snapshot[0]
 	base := from - from%stream.BlockEntries
@@ -190,9 +196,9 @@ func (k *seeker) readSnapshot(b *Batch, mi *Mirror, from, pageBytes int) (next i
 	return next
 }
 
-// selectIn sets k.offsets to the entries of a block that the mirror may select. It returns
-// false if the block has no postings that help, so that every entry must be tested. total is
-// the length of the snapshot.
+// selectIn sets k.offsets to the entries of one block of a snapshot that the current
+// subscription may select. It returns false if the block has no inverted index that helps, so
+// that every entry must be tested. total is the length of the snapshot.
 func (k *seeker) selectIn(block *tableBlock, entries []*stream.Entry, from, total int) (served bool) {
 	if k.scans || (len(k.keys) == 0 && !k.loadKeys(total)) {
 		return false

@@ -53,8 +53,9 @@ func (m *Member) Unsubscribe(id string, ack []byte) bool {
 	return false
 }
 
-// beginChange prepares a subscription change at h. It moves a live or idle
-// member to CatchUp, at the position up to which it was served.
+// beginChange prepares a change of the member's subscriptions that takes effect at log position
+// h. It moves a live or idle member to CatchUp, where it reads the log by itself from the first
+// entry that it may still have to be sent.
 func (m *Member) beginChange(h stream.Pos) {
 	m.since = h
 	switch m.state {

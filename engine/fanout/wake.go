@@ -64,8 +64,9 @@ const (
 	routeKeys   = 3 // if more of an event's keys are indexed, loops hash it again
 )
 
-// router follows the log for up to 64 sets. It hashes each entry's keys once and
-// records which sets have indexed them. Sets read the records without a lock.
+// router follows the log for up to 64 sets. It hashes each entry's keys once and records which
+// sets have a subscription indexed under one of them, and so may match the entry. Sets read the
+// records without a lock.
 type router struct {
 	// Immutable after construction.
 	log    *stream.Log
