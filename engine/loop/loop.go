@@ -258,9 +258,10 @@ func (l *Loop) endTurn(more bool) {
 	l.scheduleTurn()
 }
 
-// SetReadsLate sets the result of ReadsLate. The reactor calls it before a turn. After
-// passing true, the reactor must later run another turn with false, so that the loop
-// learns that the overload has ended. Loop only.
+// SetReadsLate records whether the loop is so overloaded that new input is delayed; see
+// ReadsLate. The reactor, which polls the sockets, calls it before Turn. After passing
+// true, it must later pass false and call Turn again, so that the loop learns that the
+// overload has ended. Loop only.
 func (l *Loop) SetReadsLate(late bool) { l.readsLate = late }
 
 // ReadsLate reports whether the loop is overloaded with input: the reactor has spent so

@@ -3,8 +3,8 @@ package loop
 import "time"
 
 const (
-	// timerBudget is the part of a turn that timers may use, so that many that
-	// are due at once leave time for the drainers.
+	// timerBudget is how long timers may run in one pass of the loop, so that many that
+	// are due at once leave time for its other work, such as writing to sockets.
 	timerBudget = PassBudget / 2
 	// timerStride is how many timers run between clock checks; one that writes
 	// costs 7 to 9 us.

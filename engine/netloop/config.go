@@ -67,13 +67,14 @@ type Config struct {
 	// bookkeeping (socket(7), SO_SNDBUF).
 	SendBufferBytes int
 	// TuneWindows lets the kernel size the send buffer of a TCP connection that streams
-	// events, on Linux and macOS, so that distant readers get a large window. Only the
-	// bytes not yet sent are then bounded. Unix sockets and other systems keep the
-	// fixed buffer.
+	// events, on Linux and macOS, so that readers with a long round-trip time get a large
+	// TCP window. Only the bytes not yet sent are then bounded. Unix sockets and other
+	// systems keep a send buffer of the fixed size SendBufferBytes.
 	TuneWindows bool
-	// Windows, if set, is the budget for the kernel memory that all such connections
-	// use beyond the fixed buffer. Each connection's handler names the holder that is
-	// charged; see loop.WindowHolder.
+	// Windows, if set, is a budget for the kernel memory of the TCP send buffers that
+	// TuneWindows lets grow. A connection is charged only for what it uses beyond a
+	// buffer of the fixed size SendBufferBytes. Its handler names who is charged, such as
+	// a tenant; see loop.WindowHolder.
 	Windows *share.Budget
 
 	// Log receives messages for operators; nil selects slog.Default.

@@ -91,10 +91,10 @@ func (a *alarm) answer() {
 	a.reactor.run()
 }
 
-// wakeIfLate is called after each read, and wakes the loop if the alarm is overdue by a
-// turn's length. The timerfd is handled in order with the other sockets of a poll,
-// which may be thousands, whereas a woken loop gets its turn between two of their
-// reads.
+// wakeIfLate is called after each read, and wakes the loop if its timers are overdue by
+// loop.PassBudget or more. The timerfd waits in line with the sockets that one poll
+// reported, which may be thousands, whereas a woken loop runs its timers between two of
+// their reads.
 func (a *alarm) wakeIfLate(now time.Duration) {
 	if a.due != 0 && now-a.due >= loop.PassBudget {
 		a.due = 0

@@ -68,9 +68,9 @@ func (c *conn) setReading(on bool) {
 	}
 }
 
-// watchHangUp asks the watcher to report if a connection that is not being read breaks,
-// since gnet no longer sees it. A connection that already waits for writability gets
-// that report anyway.
+// watchHangUp adds a connection whose reads are paused to the watcher, our own epoll set,
+// so that we notice if it breaks: gnet no longer polls it. A connection that is waiting
+// to become writable is in that set already.
 func (c *conn) watchHangUp() {
 	if c.ReadsPaused() && !c.armed && !c.closePending {
 		c.arm()

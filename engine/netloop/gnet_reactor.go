@@ -10,11 +10,11 @@ import (
 	"github.com/panjf2000/gnet/v2"
 )
 
-// longPoll is how long the reactor may spend on the sockets of one poll before it
-// reports overload through loop.Loop.ReadsLate. New input waits for the next poll, so
-// this is also the delay that it suffers. The time includes the turns between those
-// sockets, and the overload ends with the poll. The value is far above a turn's length,
-// so that an ordinary burst does not count.
+// longPoll is how long the reactor may spend on the sockets of one poll before it reports
+// overload through loop.Loop.ReadsLate. New input waits for the next poll, so this is
+// also the delay that it suffers. The time includes the loop's turns (passes over its
+// timers and queued work) between those sockets, and the overload ends with the poll. The
+// value is far above a turn's length, so that an ordinary burst does not count.
 const longPoll = 20 * time.Millisecond
 
 // reactorDriver is gnet's part of a reactor.
@@ -56,11 +56,11 @@ func (r *reactor) handleWake() {
 	r.run()
 }
 
-// runBetweenReads runs an overdue turn between the reads of two connections, and tells
-// the loop whether reads are late. The wake-up socket waits in line with the other
-// sockets, so the time for which it stays unread also measures how long new input
-// waits. The socket is already readable, so handleWake will follow and clear the flag.
-// Loop only.
+// runBetweenReads runs an overdue turn of the loop (a pass over its timers and queued
+// work) between the reads of two connections, and tells the loop whether new input is
+// being delayed. The socket that wakes the loop waits in line with the other sockets, so
+// the time for which it stays unread also measures how long new input waits. That socket
+// is already readable, so handleWake will follow and reset Loop.ReadsLate. Loop only.
 func (r *reactor) runBetweenReads() {
 	if r.pollFrom == 0 {
 		r.pollFrom = r.meter.Busy

@@ -117,10 +117,10 @@ func (s *Server) collect() {
 	}
 }
 
-// acceptFirst is a drainer that calls runtime.Gosched in each turn while new
-// connections are being registered. A new connection passes through several goroutines
-// on its way to a loop. When busy loops occupy all processors, each of those goroutines
-// would otherwise wait 10 ms for the runtime to preempt a loop.
+// acceptFirst is a loop.Drainer, a task that runs in each pass of an event loop. It calls
+// runtime.Gosched while new connections are being registered. A new connection passes
+// through several goroutines on its way to a loop. When busy loops occupy all processors,
+// each of those goroutines would otherwise wait 10 ms for the runtime to preempt a loop.
 type acceptFirst struct{ srv *Server }
 
 // Drain implements loop.Drainer.

@@ -20,9 +20,10 @@ type Limits struct {
 }
 
 const (
-	// Bounds of Limits.slots, and of the descriptors reserved for other uses. The
-	// minimums keep a process with a tiny limit working, and the maximums leave nearly
-	// all of a large limit to connections.
+	// Bounds of Limits.slots (how many sockets may await registration with a loop, and
+	// how many may linger after their close), and of the descriptors reserved for files,
+	// databases and DNS. The minimums keep a process with a tiny descriptor limit
+	// working, and the maximums leave nearly all of a large limit to connections.
 	minSlots, maxSlots = 2, 64
 	minOther, maxOther = 8, 256
 
@@ -35,15 +36,16 @@ const (
 )
 
 // deriveLimits computes the connection cap from the descriptor limit and the number of
-// descriptors already open. The reserve grows with the limit only up to the constants
-// above, so all further descriptors go to connections.
+// descriptors already open. The number reserved for other uses grows with the limit, but
+// only up to maxSlots and maxOther, so all further descriptors go to connections.
 func deriveLimits(limit uint64, open int, cfg *Config) (Limits, error) {
 	n := int(min(limit, math.MaxInt32))
 	l := Limits{Descriptors: n, Reserve: cfg.Reserve, slots: min(max(n/32, minSlots), maxSlots)}
 	if l.Reserve == 0 {
-		// Reserve two descriptors for each slot: a socket has a second descriptor while
-		// it is being registered, and a socket that lingers after its close no longer
-		// counts as a connection. other covers files, databases and DNS lookups.
+		// Reserve 2*l.slots descriptors. Up to l.slots sockets are being registered with
+		// a loop, and have a second descriptor meanwhile. As many again may linger after
+		// their close, when they no longer count as connections. other covers files,
+		// databases and DNS lookups.
 		other := min(max(n/8, minOther), maxOther)
 		addrs, _ := cfg.addrs()
 		l.Reserve = open + cfg.Loops*loopDescriptors + 2*len(addrs) + ownDescriptors +

@@ -6,9 +6,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// pausedAckTime is how long a paused peer may leave output or keep-alive probes
-// unacknowledged. It replaces the protocols' silence timeouts, which cannot see
-// the peer's input.
+// pausedAckTime is how long a peer may leave output or keep-alive probes unacknowledged
+// while we have paused reading from it. It replaces the protocols' idle timeouts, which
+// cannot work while the peer's input is not read.
 const pausedAckTime = 90 * time.Second
 
 // ReadsPaused implements loop.Pauser.

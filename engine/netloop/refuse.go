@@ -90,9 +90,9 @@ func (l *lingerers) refuse(nc net.Conn, d *listenerGroup) {
 	l.linger(nc, nil)
 }
 
-// refuseLayered is refuse for a listener group with layers, such as TLS. The handshake
-// needs a goroutine, so if no slot is free, nc is closed without an answer, and the
-// client retries.
+// refuseLayered answers and closes a refused connection whose listener has layers such as
+// TLS. The handshake needs a goroutine, and their number is limited. At that limit nc is
+// closed without an answer, and the client retries.
 func (l *lingerers) refuseLayered(nc net.Conn, d *listenerGroup) {
 	if !l.take() {
 		_ = nc.Close()

@@ -33,8 +33,9 @@ const (
 	// windowStepBytes is how much is charged beyond a window's current size, so that
 	// the window can grow for a while without another system call.
 	windowStepBytes = 256 << 10
-	// minPieceBytes is how much one write may pass to the kernel even if less credit is
-	// left. The kernel overshoots a fixed buffer by the same amount.
+	// minPieceBytes is how much one write may pass to the kernel even if the stream is
+	// due to measure its send memory after fewer bytes. The kernel overshoots a send
+	// buffer of fixed size by the same amount.
 	minPieceBytes = 64 << 10
 	// windowCheck is how often a charged window is measured again, so that an idle
 	// stream returns its charge to the budget.
@@ -100,9 +101,9 @@ func (c *conn) setCredit(bytes int) {
 	c.creditKiB = int16(min(bytes, maxSendBuffer) >> 10)
 }
 
-// excessBytes returns the socket's send memory minus what a fixed buffer could hold.
-// The kernel doubles SO_SNDBUF, so that is twice SendBufferBytes. The result is
-// negative for most streams.
+// excessBytes returns the socket's send memory minus what a send buffer of the fixed size
+// SendBufferBytes could hold, which is twice that size because the kernel doubles
+// SO_SNDBUF. The result is negative for most streams.
 func (c *conn) excessBytes() int { return sendMemory(c.fd) - 2*c.r.srv.cfg.SendBufferBytes }
 
 // reviewWindow measures the socket's send memory, adjusts the charge to the budget

@@ -12,8 +12,10 @@ import (
 type buffer struct {
 	name string
 
-	// floor is the sequence after which the buffer is known to be complete (R166). It
-	// rises as entries are dropped, and can fall only while whole is set.
+	// floor is the sequence after which the buffer is known to lack no entry (R166). It
+	// rises as entries are dropped. It can fall only while whole is set, that is, in a
+	// session that normally skips sequence numbers and is not known to have lost any
+	// entry.
 	floor stream.Sequence
 
 	// written is the log position of the latest entry, which decides the order of
@@ -85,8 +87,9 @@ func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 	return true
 }
 
-// trimFirst drops the lowest entry and raises the floor to it (R166). Its key is
-// forgotten too, so the same event may be buffered again (R161).
+// trimFirst drops the entry with the lowest sequence, and raises s.floor, the sequence
+// after which the buffer is complete, to it (R166). The entry's key for detecting
+// duplicates is forgotten too, so the same event may be buffered again (R161).
 func (s *buffer) trimFirst() {
 	sl := s.order.removeFirst()
 	s.keys.remove(sl.key)
@@ -125,9 +128,9 @@ func (s *buffer) conflictsWith(e *stream.Entry, key Key) bool {
 	return true
 }
 
-// highest returns the highest sequence that the buffer has ever seen (R170). Entries
-// are dropped lowest first, so that is either the last entry held or, if that was
-// dropped too, the floor.
+// highest returns the highest sequence that the buffer has ever seen (R170). Entries are
+// dropped lowest first, so that is either the last entry's sequence or, if that entry was
+// dropped too, s.floor, which rises to the sequence of each dropped entry.
 func (s *buffer) highest() stream.Sequence {
 	if s.order.count > 0 && s.floor.Less(s.order.top.Sequence) {
 		return s.order.top.Sequence

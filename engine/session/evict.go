@@ -56,10 +56,11 @@ func (b *Buffers) dropLastReturnedLocked(list int, written stream.Pos) bool {
 	return true
 }
 
-// dropOldestLocked evicts the least recently written session in list, which is the
-// result of spareLocked. A concurrent write or Release may have put a protected session
-// first since then; in that case it calls spareLocked and tries again. The caller holds
-// evict.
+// dropOldestLocked evicts the least recently written session in the eviction list that
+// spareLocked chose. Protected sessions (see Protect) are evicted only when no others are
+// left. If a concurrent write or Release has since put one at the front of the ordinary
+// list, it calls spareLocked to set that session aside, and tries again. The caller holds
+// b.evict.
 func (b *Buffers) dropOldestLocked(list int) {
 	dropped := false
 	drop := func(sh *shard, s *buffer) {
@@ -179,8 +180,9 @@ func (b *Buffers) withOldestLocked(list int, f func(*shard, *buffer)) bool {
 	}
 }
 
-// oldestShard returns the shard with the least recently written session of a
-// list, nil if there is none, and the lowest recency of the other shards.
+// oldestShard returns the shard with the least recently written session in the given
+// eviction list, or nil if there is none. bound is the log position of the last write to
+// the least recently written session of all other shards.
 func (b *Buffers) oldestShard(list int) (oldest *shard, bound stream.Pos) {
 	least := ^stream.Pos(0)
 	bound = least

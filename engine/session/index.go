@@ -206,8 +206,9 @@ func (x *index) buildLocked() (scanned int) {
 	return scanned
 }
 
-// add indexes the entry of a step. If the event's AppendKeys panics, the entry is
-// indexed as a candidate for every filter, so that no reader misses it.
+// add indexes the entry in step under its event's search keys. If computing those keys
+// (AppendKeys) panics, the entry is indexed as a possible match for every filter, so that
+// no reader misses it.
 func (w *builder) add(step Step) {
 	offset := len(w.entries)
 	// The entry's own name would retain the event's bytes.

@@ -38,8 +38,9 @@ func (b *Buffers) ExpectRewinds() { b.rewinds.Store(true) }
 
 // skipsAfterUnknown reports whether a reader that resumes after the sequence after may
 // have missed entries: the buffer has no entry at after, and next, the first entry to
-// replay, does not directly follow it. It is no skip if after is the floor and next
-// begins a new epoch, or if the session is sparse.
+// replay, does not directly follow it. There are two exceptions: the session normally
+// skips sequence numbers, or next begins a new epoch and after is s.floor, the sequence
+// after which the buffer is known to be complete.
 func (s *buffer) skipsAfterUnknown(after, next stream.Sequence) bool {
 	for range s.order.equal(after) {
 		return false
@@ -89,9 +90,11 @@ func (b *Buffers) inheritLoss(s *buffer, e *stream.Entry, past eviction, returne
 	}
 }
 
-// settleLoss attributes a pending loss to the skip before e, if e skips a sequence
-// number. The first entry of a new epoch counts as a skip only if it is the session's
-// first entry after the loss. Call it just before e is inserted.
+// settleLoss handles a pending loss: NoteLoss has reported lost entries, and it is not
+// yet known whether they were this session's. If e skips a sequence number, that skip is
+// attributed to the loss, which is then no longer pending. The first entry of a new epoch
+// counts as a skip only if it is the session's first entry after the loss. Call it just
+// before e is inserted.
 func (s *buffer) settleLoss(e *stream.Entry) {
 	if s.loss.pending == 0 || !s.highest().Next().Less(e.Sequence) {
 		return
@@ -117,10 +120,10 @@ func (s *buffer) holeBefore(p point) bool {
 	return previous.Next().Less(p.Sequence)
 }
 
-// noteHoleAbove updates s.lastHole after e was inserted. The lowest entry is checked
-// for a hole against the floor. If e is below the floor, the entry after e is now
-// checked against e instead, and may have a hole before it that it did not have when it
-// arrived.
+// noteHoleAbove updates s.lastHole after e was inserted. A hole is a skip in the sequence
+// numbers that lost entries may explain. The lowest entry has no predecessor, so it is
+// compared with s.floor, the sequence after which the buffer is complete. If e is below
+// s.floor, the entry after e is now compared with e instead, which may reveal a new hole.
 func (s *buffer) noteHoleAbove(e *stream.Entry) {
 	if s.loss.since == 0 || !e.Less(s.floor) {
 		return

@@ -31,10 +31,11 @@ func (m *Merge) Narrow(to Interest) {
 	}
 }
 
-// listNarrowly does one step of choosing which sessions of the first source to read:
-// those in which the index finds candidate entries, and those with gaps. It must look
-// for gaps after the search. An entry that is dropped before it is indexed does not
-// become a candidate, so the reader can learn of it only through its session's gap.
+// listNarrowly does one step of choosing which sessions to replay from m.sources[0], the
+// Buffers being opened: those in which the index finds entries that may match the
+// reader's filter, and those that have lost entries (gaps). It must look for gaps after
+// the index search. The search cannot find an entry that was dropped before it was
+// indexed, so the reader can learn of that entry only through its session's gap.
 func (m *Merge) listNarrowly() (step Step) {
 	b, found := m.sources[0], m.search.found
 	var gapped []string
@@ -84,8 +85,9 @@ func (m *Merge) seekLoss() bool {
 	return false
 }
 
-// narrowIncluded restricts the session that Include added to the entries which the
-// search found. Its cursor was created before the search ran.
+// narrowIncluded makes the cursor of the session that Merge.Include added skip the
+// entries which the index search did not find. This is a separate step because that
+// cursor was created before the search ran.
 func (m *Merge) narrowIncluded() {
 	sh := m.sources[0].shard(m.included)
 	for _, c := range m.cursors {
@@ -130,9 +132,10 @@ func (sh *shard) losses(yield func(string, stream.Pos) bool) {
 // noteLossLocked must follow each change of s.lost or s.lastHole. The caller holds sh.mu.
 func (sh *shard) noteLossLocked(s *buffer) { sh.lost = max(sh.lost, s.lost, s.lastHole) }
 
-// seek is like ordered.arrived, but skips ahead to the entries that the index search
-// found. It skips nothing up to the session's last hole, because a hole is reported
-// only when the cursor reaches the entry after it.
+// seek returns the first entry to have arrived and the lowest one with from <= Pos <
+// before, like ordered.arrived, but skips ahead to the entries that the index search
+// found. It skips nothing up to the session's last hole (sequence numbers missing after a
+// loss), because a hole is reported only when the cursor reaches the entry after it.
 func (c *cursor) seek(s *buffer, from, before stream.Pos) (first, lowest *stream.Entry, scanned int) {
 	if c.narrowed && from > s.lastHole {
 		for len(c.wanted) > 0 && c.wanted[0].before <= from {

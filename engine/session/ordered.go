@@ -76,8 +76,9 @@ func (o *ordered) last() *slot {
 	return &o.tail.slots[len(o.tail.slots)-1]
 }
 
-// above returns the place of the first slot above p, as an index into the chunk
-// that holds the slot before it. The list is not empty.
+// above returns the position in the list of the first slot that sorts after p. If that
+// slot begins a chunk, the position is given as the end of the previous chunk, if there
+// is one. The list must not be empty.
 func (o *ordered) above(p point) place {
 	c := len(o.chunks) - 1
 	if !p.below(o.last().entry) {

@@ -69,8 +69,9 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 	return r, exhausted, earliest
 }
 
-// lost computes Start's exhausted and earliest for a session without a buffer. If the
-// session is known as evicted, there is a gap unless the reader has already seen its
+// lost reports whether a replay that resumes after the sequence after has a gap, for a
+// session without a buffer, and if so the sequence at which the gap ends. If the session
+// is known to have been evicted, there is a gap unless the reader has already seen its
 // highest sequence (R170). An unknown session may have lost anything, so there is a gap
 // (R169).
 func lost(after, highest stream.Sequence, known bool) (bool, stream.Sequence) {
@@ -121,8 +122,10 @@ func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int)
 	return entries, gap, resumeAt, r.next.pos == 0
 }
 
-// take appends the remaining entries, starting with e at place at, and advances
-// next. It stops at the replay's last entry, and before a hole.
+// take appends the replay's remaining entries to dst, starting with e, which is at
+// position at in the buffer, and advances r.next. It stops after the replay's last entry,
+// at maxEntries or maxBytes, or before a skip in the sequence numbers that lost entries
+// may explain.
 func (r *Replay) take(s *buffer, at place, e *stream.Entry,
 	dst []*stream.Entry, maxEntries, maxBytes int,
 ) []*stream.Entry {

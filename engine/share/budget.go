@@ -71,9 +71,9 @@ func (a *Account) HeldBytes() int64 { return a.held.Load() }
 // HasRoom reports whether the holder may take more.
 func (a *Account) HasRoom() bool { return a.HasRoomBeside(0) }
 
-// HasRoomBeside is like HasRoom, but does not count n of the holder's bytes. A caller
-// passes the current size of an item that is still growing, so that the item's own size
-// never stops it.
+// HasRoomBeside reports whether the account may reserve more, like HasRoom, but ignores n
+// of the bytes that it has reserved already. A caller passes the current size of an item
+// that is still growing, so that the item's own size never stops it.
 func (a *Account) HasRoomBeside(n int64) bool {
 	b := a.budget
 	free := b.limit - b.used.Load() + b.forgivenBytes(a) + n

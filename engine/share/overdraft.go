@@ -34,10 +34,10 @@ func (b *Budget) lendTo(a *Account) bool {
 	return !isTaken && b.debtor.CompareAndSwap(debtor, a)
 }
 
-// forgivenBytes returns how many reserved bytes are ignored when deciding whether
-// account a has room. These are the bytes that the debtor holds beyond half of the
-// limit, so that its overdraft does not lock the others out. For the debtor itself
-// nothing is ignored. a may be nil.
+// forgivenBytes returns how many reserved bytes are ignored when deciding whether account
+// a has room. One account, the debtor, may exceed the budget's limit. What it holds
+// beyond half of the limit is ignored, so that it does not lock the others out. For the
+// debtor itself nothing is ignored. a may be nil.
 func (b *Budget) forgivenBytes(a *Account) int64 {
 	debtor := b.debtor.Load()
 	if debtor == nil || debtor == a {

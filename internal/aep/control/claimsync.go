@@ -69,16 +69,18 @@ func (r *Router) LeaveClaim(f *hub.Fleet, session string, k *hub.Claimant) {
 	r.noteClaim(f, session)
 }
 
-// noteBeginning is called after the first event of a session in a fleet with owners. The
-// session now has an owner, so earlier claims by other people may have become invalid.
+// noteBeginning is called after the first event of a session, in a fleet (tenant) whose
+// sessions have owners. The session now has an owner, so other people's earlier claims to
+// receive its commands may have become invalid.
 func (r *Router) noteBeginning(f *hub.Fleet, session string) {
 	if _, count := f.Claims.Target(session); count > 0 {
 		r.noteClaim(f, strings.Clone(session))
 	}
 }
 
-// noteClaim must be called after each change of a session's claimants. It updates the
-// summaries and, while other nodes are asking, the log of changes. Any goroutine.
+// noteClaim must be called after each change of a session's claimants, the connections that
+// offer to receive its commands. It updates the session's summary and, while other nodes are
+// polling for changed claims, the log from which they are answered. Any goroutine.
 func (r *Router) noteClaim(f *hub.Fleet, session string) {
 	r.ReportClaim(f, session)
 	l := &r.claimLog
@@ -213,9 +215,10 @@ func (m *claimMirror) places() map[uint64]uint64 {
 	return known
 }
 
-// apply updates the mirror from the nodes' answers, and drops the nodes that have not answered
-// for lifetime. It reports whether claims may have changed besides those that the answers list
-// by name, in which case the caller must recheck all sessions.
+// apply updates this node's copy of which sessions the other nodes' agents have claimed, from
+// those nodes' answers. It drops the nodes that have not answered for lifetime. It reports
+// whether claims may have changed besides those that the answers list by name, in which case
+// the caller must recheck all sessions.
 func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (others bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -13,9 +13,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// maxForwardDelay is how long after a node has reported a claimant it still accepts the
-// forwarded command. The time covers the sending node's waits for the other nodes' answers and
-// for the command's audit copy to be stored.
+// maxForwardDelay is how long a node still accepts a forwarded command after telling the
+// sending node that it has the target agent's connection. The time covers the sending node's
+// waits for the other nodes' answers and for the command's audit copy to be stored.
 const maxForwardDelay = 20 * time.Second
 
 // Command is what routing needs of a command.
@@ -120,8 +120,9 @@ func (r *Router) CheckClaimants(g *auth.Grant, session string, found Claimants) 
 	return Refusal{}
 }
 
-// heldElsewhere reports whether g can see a session of the same name in a fleet other than the
-// claimant's. The command is then refused as ambiguous (R647). Otherwise, while an agent is
+// heldElsewhere reports whether the client with the rights g can see a session of the same
+// name in a fleet (tenant) other than claimed, the fleet of the agent that would receive the
+// command. The command is then refused as ambiguous (R647). Otherwise, while an agent is
 // offline, any other fleet could receive its commands by claiming its session's name.
 func (r *Router) heldElsewhere(g *auth.Grant, claimed, session string) bool {
 	return slices.ContainsFunc(r.hub.FleetsOf(g), func(f *hub.Fleet) bool {

@@ -2,10 +2,11 @@ package control
 
 import "github.com/sluice-relay/sluice/internal/aep/hub"
 
-// ReportClaim tells a fleet's summaries and buffers whether a session is claimed, on this node
-// or on another whose claims are mirrored here (R1641). Concurrent calls could write their
-// results in the wrong order, so each call checks the claims again after writing, and repeats
-// if they have changed.
+// ReportClaim tells a fleet's session summaries and replay buffers whether a session is
+// claimed, meaning that an agent is connected to receive its commands. The agent may be on
+// this node, or on another whose claims this node keeps a copy of (R1641). Concurrent calls
+// could write their results in the wrong order, so each call checks the claims again after
+// writing, and repeats if they have changed.
 func (r *Router) ReportClaim(f *hub.Fleet, session string) {
 	claimed := r.isClaimed(f, session)
 	for {

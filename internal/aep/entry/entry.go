@@ -96,9 +96,10 @@ func (k FleetKey) Entry(ev *aep.Event) *stream.Entry {
 	return e
 }
 
-// AppendKeys implements stream.Event. It appends each index key of the event twice: unchanged,
-// for subscribers of all fleets, and combined with the fleet's mask, for subscribers of this
-// fleet.
+// AppendKeys implements stream.Event. It appends the hashes by which subscribers' filters look
+// up the event. Outside the default fleet (tenant), each is appended twice: unchanged, for
+// subscribers of all fleets, and XORed with a mask that identifies the fleet, for subscribers
+// of this fleet. The mask itself is then appended too.
 func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
 	start := len(dst)
 	dst = e.logged.AppendKeys(dst)

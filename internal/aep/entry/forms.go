@@ -20,16 +20,18 @@ const (
 	Wires
 )
 
-// On a socket, a reader with a cursor gets a frame with its new cursor after an event. The
-// engine asks for that frame as FormWithTrailer. Resolve maps it to FormTrailer, a number that
-// no other form uses.
+// On a WebSocket, a reader that follows the stored history gets an extra frame after an event,
+// the trailer, with the cursor from which it can resume. The engine asks for that frame by the
+// form (encoding number) FormWithTrailer. Resolve maps it to FormTrailer, a number that no
+// other form uses.
 const (
 	FormWithTrailer = stream.Form(len(Ceilings) * Wires)
 	FormTrailer     = stream.Form(stream.MaxForms - 1)
 )
 
-// withFleet is added to the form of a reader who is shown each event's fleet. It is a multiple
-// of Wires, so the remainder of any form is its wire format.
+// withFleet is added to a form, the number of an event's encoding, for a reader who is shown
+// each event's fleet (tenant). It is a multiple of Wires, so any form modulo Wires is still
+// its wire format.
 const withFleet = FormWithTrailer + Wires
 
 // The ceiling, or the resolved level, within a form.
@@ -59,8 +61,8 @@ func FormOf(c aep.Ceiling, wire int) stream.Form {
 	return stream.Form(wire)
 }
 
-// ShowingFleet takes a result of FormOf. If show is set, it returns the variant of that form
-// in which each event names its fleet (R2800). Otherwise it returns f.
+// ShowingFleet takes a form, the number of an event's encoding, from FormOf. If show is set,
+// it returns the variant in which each event names its fleet (R2800). Otherwise it returns f.
 func ShowingFleet(f stream.Form, show bool) stream.Form {
 	if show {
 		return f + withFleet
@@ -74,10 +76,11 @@ type logged aep.Event
 // AppendKeys implements stream.Event.
 func (l *logged) AppendKeys(dst []uint64) []uint64 { return (*aep.Event)(l).AppendKeys(dst) }
 
-// Resolve implements stream.Event. It maps the forms that give the same bytes for this event
-// to a single form, which is then encoded only once. Many ceilings give the same bytes,
-// because the relay cannot redact: it either sends an event as it was received, or lowers it
-// to the capture level metadata or none (R242).
+// Resolve implements stream.Event. It maps the forms (encodings) that give the same bytes for
+// this event to a single form, which is then encoded only once. Readers with different limits
+// on the detail that they may see often get the same bytes, because the relay cannot redact:
+// it either sends an event as it was received, or lowers it to the capture level metadata or
+// none (R242).
 func (l *logged) Resolve(f stream.Form) (form, base stream.Form) {
 	if f >= FormWithTrailer {
 		if f == FormWithTrailer {

@@ -37,8 +37,9 @@ func appendSSE(dst []byte, ev *aep.Event, text []byte, chunked bool) []byte {
 	return http1.AppendChunk(dst, sse.AppendEvent(nil, ev.Type(), text, id))
 }
 
-// AppendCursorEvent appends an event as a reader with a cursor gets it. On a
-// stream it is unnamed, and has no id if at is zero (R834).
+// AppendCursorEvent appends the frame of an event for a reader that resumes by a cursor into
+// the stored history. Over SSE, the message has no event name, and its id is the cursor at, or
+// is left out if at is zero (R834).
 func AppendCursorEvent(dst []byte, wire int, text []byte, at history.Cursor) []byte {
 	if wire == WireSocket {
 		return wsframe.AppendText(dst, text)

@@ -20,9 +20,9 @@ func (s selector) Match(e stream.Event) bool {
 
 var _ fanout.Selector = selector{}
 
-// fleetSelector is a filter on the events of one fleet. It does not refer to a grant, so
-// subscribers with different grants but equal rights can be in one fan-out group and share its
-// bytes.
+// fleetSelector is a filter on the events of one fleet (tenant). It does not refer to a
+// subscriber's grant (access rights), so subscribers with different grants but equal rights
+// can be served as one group and share the encoded bytes.
 type fleetSelector struct {
 	filter    *aep.Filter
 	key       FleetKey
@@ -74,6 +74,6 @@ func SelectorIn(key FleetKey, fleet string, filter *aep.Filter) fanout.Selector 
 	return Shared(s, key)
 }
 
-// PermitOf wraps a grant's filter for the engine, which uses it to keep a replay from
-// revealing anything about events outside the grant.
+// PermitOf wraps the filter that limits which events a client may see. The engine uses it to
+// keep a replay from revealing anything about other events.
 func PermitOf(filter *aep.Filter) fanout.Permit { return selector{filter} }

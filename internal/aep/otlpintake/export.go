@@ -96,8 +96,8 @@ func (e *Export) Start(bytes int64) *Refusal {
 }
 
 // run prepares the export's events on a goroutine of its own, and then passes them to the loop
-// to submit. If an earlier export takes this one into its group meanwhile, that group finishes
-// the work instead.
+// to submit. While it waits for earlier exports of the same sessions, one of them may add this
+// export to its own commit, and then finishes the work instead.
 func (e *Export) run() {
 	g := &group{exports: []*Export{e}}
 	g.failure = &Refusal{Status: 500, Reason: store.ErrInternal.Error()} // after a panic
@@ -206,9 +206,9 @@ type numbering struct {
 }
 
 // number assigns a seq to each event (R1225, R1226). It leaves out duplicates, whose ids the
-// fleet already has, and events that the grant does not allow. The caller must hold the turn
-// for the export's sessions. earlier is the numbering of the preceding exports in the same
-// group.
+// fleet already has, and events that the client may not publish. The caller must hold the lock
+// on the export's sessions (e.turn). earlier has the numbers and ids of the preceding exports
+// that will be stored in the same commit.
 func (e *Export) number(slot *share.Turn, earlier numbering) ([]*aep.Event, numbering, *Refusal) {
 	var (
 		scanner   aep.Scanner

@@ -17,12 +17,12 @@ import (
 const maxGroupEvents = 2048
 
 // group is a run of exports for the same sessions that are stored in one commit (R4210). The
-// first export holds the turn for those sessions, and the others were waiting behind it. Their
+// first export holds the lock on those sessions, and the others were waiting behind it. Their
 // events form one submission, which keeps them in order and gives them one outcome. It
 // implements store.Submitter.
 //
 // A group belongs to its first export's loop, but to that export's goroutine while it runs.
-// Exports that share a trace are never in one group, because each needs the trace's turn first.
+// Exports that share a trace are never in one group, because each must lock the trace first.
 type group struct {
 	exports   []*Export
 	events    []*aep.Event // numbered and admitted
@@ -54,9 +54,10 @@ func (g *group) prepare() *Refusal {
 	return nil
 }
 
-// gather adds the exports that are waiting behind the first. It must run before the node
-// catches up with the history, because catching up has to cover every event that was
-// acknowledged before any export of the group arrived (R1228).
+// gather adds to the group the exports that are waiting for the first export's lock on its
+// sessions, so that all are stored in one commit. It must run before this node catches up with
+// the stored event history, because catching up has to cover every event that was acknowledged
+// before any export of the group arrived (R1228).
 func (g *group) gather() {
 	first := g.exports[0]
 	for _, session := range first.turn.keys {

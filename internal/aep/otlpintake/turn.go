@@ -12,8 +12,9 @@ type queues struct {
 	latest map[string]*turn // guarded by mu
 }
 
-// turn is an export's exclusive lock on its keys. It is held until the export is stored, so
-// that the next export with one of those keys sees this one's spans, ids and sequence numbers.
+// turn is an export's exclusive lock on a set of traces or sessions, its keys. It is held
+// until the export is stored, so that the next export for one of them sees this one's spans,
+// ids and sequence numbers.
 type turn struct {
 	// Immutable once await has queued it.
 	export *Export
@@ -25,10 +26,10 @@ type turn struct {
 	taken bool  // into the group of an earlier turn
 }
 
-// await waits until the earlier exports with any of the keys have ended their turns. It joins
-// the queues of all keys in one step, so two exports cannot deadlock. It reports whether an
-// earlier export has taken this one into its group. If so, the caller must not touch the
-// export again.
+// await locks the traces or sessions named by keys for the export of own, waiting until all
+// earlier exports have released them. It joins the queues of all these locks in one step, so
+// two exports cannot deadlock. It reports whether an earlier export has meanwhile taken this
+// one over, to store both in one commit. If so, the caller must not touch the export again.
 func (q *queues) await(own *turn, keys []string) (taken bool) {
 	own.ended = make(chan struct{})
 	var earlier []*turn
@@ -61,10 +62,11 @@ func (q *queues) await(own *turn, keys []string) (taken bool) {
 	return own.taken
 }
 
-// takeAlong returns the exports that are waiting directly behind own and need no keys but
-// own's, so that they can be stored with it. It stops at the first for which fits returns
-// false. own must be the current turn. The caller must end their turns, but only after own's
-// outcome is known.
+// takeAlong returns the exports that can be stored in one commit with own's export. own is
+// that export's lock on a set of traces or sessions, and must be held. The exports returned
+// are queued directly behind it and need to lock nothing outside that set. It stops at the
+// first for which fits returns false. The caller must release their locks with end, but only
+// once it is known whether own's export was stored.
 func (q *queues) takeAlong(own *turn, fits func(*Export) bool) (exports []*Export) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
