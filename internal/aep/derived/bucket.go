@@ -130,8 +130,8 @@ func (d *State) pull(read usage.Progress) (known history.Erasures, merged bool) 
 	return d.erased, true
 }
 
-// push writes the erasures and totals that the bucket lacks. known has the erasures that were
-// applied when the bucket's items were last merged.
+// push writes the erasures (records that a fleet was erased) and totals that the bucket lacks.
+// known has the erasures that were applied when the bucket's items were last merged.
 func (d *State) push(ctx context.Context, bucket history.Bucket, known history.Erasures, read usage.Progress, urgent bool) error {
 	shareErr := d.view.share(ctx, bucket, known)
 	err := d.hub.Usage.Push(read, urgent, func(it history.Item) error {
@@ -139,8 +139,8 @@ func (d *State) push(ctx context.Context, bucket history.Bucket, known history.E
 		if !d.journal.Erasures()[it.Fleet].Is(e) { // erased since: the item may be the old or the new fleet's
 			return history.ErrBehind
 		}
-		// The bucket lacks the erasure, so other nodes could not tell that this item belongs to
-		// the new fleet of that name.
+		// A fleet of this name was erased, and the bucket does not record that yet. Other nodes could
+		// not tell that this item belongs to the new fleet of the same name.
 		if e.Follows(d.view.erasures[it.Fleet]) {
 			return shareErr
 		}

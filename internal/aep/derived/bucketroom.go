@@ -8,18 +8,21 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// maxRemovals bounds how many items are removed from a full bucket in one attempt to write an
-// erasure. Removing two frees enough room, unless a node of release 1.3.0 fills it first.
+// maxRemovals bounds how many items are removed from a full bucket in one attempt to write the
+// record that a fleet was erased. Removing two frees enough room, unless a node of release 1.3.0
+// fills it first.
 const maxRemovals = 4
 
 // extentKey names the item that says since when the bucket's totals are complete.
 var extentKey = history.ItemKey{Kind: history.ItemTotals}
 
-// writeErasure writes an erasure, and in a full bucket makes room for it (R3941, R3942).
+// writeErasure writes the record that a fleet was erased to the cluster's key-value bucket, and
+// if that is full, makes room for it (R3941, R3942).
 //
-// It removes the items of erased fleets first, and then the extent (the item that says since
-// when the totals are complete). It never removes other fleets' days or receipts: once the
-// nodes have stopped and the log has expired, the bucket has their only copy.
+// It removes the items of erased fleets first, and then the extent (the item that says since when
+// the totals are complete). It never removes other fleets' daily totals or receipts (records of
+// what was counted of each session): once the nodes have stopped and the log has expired, the
+// bucket has their only copy.
 func (v *bucketView) writeErasure(ctx context.Context, bucket history.Bucket, erasure history.Item, known history.Erasures) error {
 	err := v.write(ctx, bucket, erasure)
 	if !errors.Is(err, history.ErrBucketFull) {

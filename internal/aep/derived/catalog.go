@@ -30,10 +30,10 @@ func (d *State) IsCataloged(f *hub.Fleet, session string) bool {
 	return err == nil && it.Data != nil
 }
 
-// LoadSummary loads a session's summary from the catalog on demand, so that the session's next
-// event or claim continues that summary instead of starting a new one (R1602). If it cannot be
-// read, it is forgotten, and the next summary counts as incomplete. LoadSummary blocks. It must
-// not run during Open, or while a record is being applied.
+// LoadSummary loads a session's summary from the on-disk catalog on demand, so that the session's
+// next event, or a publisher's claim to own it, continues that summary instead of starting a new
+// one (R1602). If it cannot be read, it is forgotten, and the next summary counts as incomplete.
+// LoadSummary blocks. It must not run during Open, or while a record is being applied.
 func (d *State) LoadSummary(f *hub.Fleet, session string) {
 	it, err := d.stored(f, session)
 	if err == nil && it.Data != nil {

@@ -31,7 +31,7 @@ type CatalogQuery struct {
 type Cataloged struct {
 	Table *summary.Table // a scratch table; nil if all summaries are in memory
 	// If Cutoff is not zero, the query stopped early, and there may be more summaries that were
-	// last written before that place.
+	// last written before that position in the log.
 	Cutoff  summary.Place
 	Damaged bool // some could not be read
 }

@@ -12,8 +12,9 @@ import (
 // This file chooses the summaries that a start loads from the catalog.
 
 const (
-	// RememberedSessions times a fleet's session limit is how many evicted sessions its
-	// buffers are sure to remember, so that a replay can mark them.
+	// RememberedSessions is a multiplier. A fleet keeps replay buffers for a limited number of
+	// sessions, and remembers at least this many times as many sessions whose buffers it has
+	// evicted, so that a replay can report that their events are missing.
 	RememberedSessions = 4
 	// catalogPage is how many summaries one read of the catalog returns.
 	catalogPage = 256
@@ -33,10 +34,10 @@ func (d *State) latestCataloged(catalog history.Catalog) (all []history.Item, _ 
 	return all, nil
 }
 
-// latestOfClass returns the summaries of one class (ended, waiting or other) to load at a
-// start. It takes the newest ones, up to the limits on rows and memory. Those limits are shared
-// fairly among a fleet's people, so it also takes older summaries of people who have not used
-// up their share (R1863).
+// latestOfClass returns the summaries of one class (ended, waiting or other) to load at a start.
+// It takes the newest ones, up to the limits on memory and on rows in the list of sessions. Those
+// limits are shared fairly among a fleet's people, so it also takes older summaries of people who
+// have not used up their share (R1863).
 func (d *State) latestOfClass(catalog history.Catalog, f *hub.Fleet, class uint8) (taken []history.Item, _ error) {
 	rows, room := int64(summary.RowsOfClass(class)), d.hub.Summaries.Limit()
 	newest := max(int(rows), (1+RememberedSessions)*f.Buffers.SessionLimit())

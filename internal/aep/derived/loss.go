@@ -44,24 +44,25 @@ func Trimmed(cause Cause, fleet string, drop history.Drop) Loss {
 	return Loss{Cause: cause, Fleet: fleet, Through: history.Cursor{Batch: drop.Batch, Time: drop.Millis}}
 }
 
-// Lose reports missing events to each kind of state that they make incomplete (DERIVED-3). Each
-// kind records the loss in its own unit:
+// Lose reports that events are missing from the log to the three kinds of state that are built
+// from it (DERIVED-3). Each reacts in its own way:
 //
-//   - The totals count in time: they are complete only since the loss (R2306). They ignore
-//     the loss of batches that they have counted.
-//   - The summaries count in places of the log. Those that were last written before the
-//     place are incomplete, and so are those that soon begin in mid-session (R1607).
-//   - The buffers count in positions of the live window. The loss lies before the next
-//     one, and a replay across it reports a gap (R817).
+//   - The usage totals note the time of the loss, and claim to be complete only from then on
+//     (R2306). They ignore the loss of batches that they have already counted.
+//   - The session summaries note where in the log the loss is. A summary that was last updated
+//     before that point is marked incomplete. So is one that is created soon after the loss,
+//     unless it begins with its session's first event (R1607).
+//   - The replay buffers note that the loss precedes the next live event. A client whose replay
+//     crosses that point is told of a gap (R817).
 //
 // The cause decides which of them are told:
 //
-//	Cause               Totals  Summaries                    Buffers
-//	TrimmedBeforeStart  yes     those to come; none exists   yes
-//	TrimmedUnread       yes     once for each dropped batch  likewise
-//	DamagedBatch        yes     yes                          yes
-//	ErasedUnread        yes     no: the session is gone      no: likewise
-//	NotRefilled         no      no: the checkpoint has them  yes
+//	Cause               Totals  Summaries                        Buffers
+//	TrimmedBeforeStart  yes     yes; affects only future ones    yes
+//	TrimmedUnread       yes     yes, once per dropped batch      yes, once per dropped batch
+//	DamagedBatch        yes     yes                              yes
+//	ErasedUnread        yes     no: the session was deleted      no: the session was deleted
+//	NotRefilled         no      no: restored from a checkpoint   yes
 func (d *State) Lose(l Loss) {
 	if d.concernsErased(l) {
 		return

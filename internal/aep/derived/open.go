@@ -17,8 +17,8 @@ import (
 // left from before.
 //
 // Open first prepares for a replay of the whole log, in which all that retention has removed
-// counts as lost. If there is a checkpoint, it then loads that, and withdraws the losses that
-// the checkpoint makes up for.
+// counts as lost. If there is a checkpoint, it then loads that, and no longer counts as lost the
+// events that the checkpoint covers.
 func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage, error) {
 	d.bucketMu.Lock()
 	defer d.bucketMu.Unlock()
@@ -75,8 +75,8 @@ func (d *State) begin(start history.Start) {
 	d.hub.Summaries.Begin(keeping, start.Log.MaxAge)
 }
 
-// loadCataloged loads only those of the catalog's summaries that may have a row or a buffer,
-// so that a large catalog does not slow the start (R1604).
+// loadCataloged loads only those of the catalog's summaries whose sessions may appear in the list
+// of sessions or have a replay buffer, so that a large catalog does not slow the start (R1604).
 func (d *State) loadCataloged(ctx context.Context, start history.Start) (*history.Salvage, error) {
 	summaries, err := d.latestCataloged(start.Catalog)
 	if err != nil {
@@ -90,9 +90,9 @@ func (d *State) loadCataloged(ctx context.Context, start history.Start) (*histor
 	}
 	d.loadTotals(items, start.Log.Last)
 	if err := d.loadSummaries(summaries); err != nil {
-		// The log continues from the checkpoint's mark, so the intact summaries are still valid,
-		// and may be all that is left of events that retention has removed. Keep them for the
-		// replay of the whole log, in which they skip the events that they have.
+		// The log continues from where the checkpoint ends, so the intact summaries are still valid,
+		// and may be all that is left of events that retention has removed. Keep them for the replay
+		// of the whole log, in which they skip the events that they have.
 		return &history.Salvage{State: start.Mark.State, Items: summaries}, asDamage(err)
 	}
 	return nil, nil

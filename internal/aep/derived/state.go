@@ -76,9 +76,9 @@ func (d *State) Fleet(name string) *hub.Fleet {
 	return f
 }
 
-// BeforeBatch must be called before each batch is applied. first is the place after the batch's
-// first record. If retention has removed the beginning of the log, the time of the first
-// remaining batch tells the summaries how recent the lost events can be.
+// BeforeBatch must be called before each batch is applied. first is the position in the log after
+// the batch's first record. If retention has removed the beginning of the log, the time of the
+// first remaining batch tells the summaries how recent the lost events can be.
 func (d *State) BeforeBatch(first history.Cursor) {
 	d.batches++
 	if d.batches%indexSampling == 0 {

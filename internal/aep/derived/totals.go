@@ -186,8 +186,8 @@ func (d *State) mayHaveOTelSession(f *hub.Fleet, session string) bool {
 	})
 }
 
-// adoptTotals merges a fleet's saved totals from the catalog into memory: all receipts, and the
-// days since a time in Unix milliseconds.
+// adoptTotals merges a fleet's saved totals from the catalog into memory: all receipts (records
+// of what was counted of each session), and the days since a time in Unix milliseconds.
 func (d *State) adoptTotals(catalog history.Catalog, f *hub.Fleet, since int64) error {
 	first, before := usage.NamesSince(since)
 	items, err := catalog.Usage(f.Name, first, before)

@@ -14,8 +14,8 @@ const (
 	// returnWait is how long after a start no summary expires, so that agents have time to
 	// reconnect and show that they are alive.
 	returnWait = 90 * time.Second
-	// upkeepInterval is the time between two passes. A pass takes as many rounds, one for
-	// each call of Upkeep, as it needs.
+	// upkeepInterval is the time between the starts of two passes that erase expired summaries.
+	// Each call of Upkeep does a bounded amount of work, so a pass may take several calls.
 	upkeepInterval = 30 * time.Second
 	// readsPerRound bounds the summaries that a round reads from the catalog for one fleet.
 	readsPerRound = 32 * catalogPage

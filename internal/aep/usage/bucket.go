@@ -17,8 +17,9 @@ import (
 // and the nodes need not elect a writer.
 //
 // The bucket cannot change two items atomically, so a day is one item, which holds both its
-// outline and all its pages. Each item has the kind ItemTotals. The keys of all but the extent
-// also name their fleet.
+// outline (a short form without hours) and its pages (the full form). Each item has the kind
+// ItemTotals. The keys of all but the extent also name their fleet. The extent says which events
+// the totals cover, and a receipt records what they have counted of one session.
 //
 //	Name         Holds
 //	(none)       the extent
@@ -75,8 +76,9 @@ type sharing struct {
 	postponed map[history.ItemKey]pulledItem
 	othersAct bool // the latest Pull brought items, so another node is writing
 	knowsMore bool // this node has data that the other nodes lack, beyond its latest events
-	// unfinished counts the consecutive Pulls that brought items but no new extent. A Push
-	// writes the extent last, so this means that the other node's Push did not finish.
+	// unfinished counts the consecutive Pulls that brought items but no new extent (the item that
+	// says which events the totals cover). A Push writes the extent last, so this means that the
+	// other node's Push did not finish.
 	unfinished int
 }
 
@@ -101,9 +103,10 @@ func (s *NodeTotals) UseBucket(has bool) {
 	})
 }
 
-// keepPages sets whether the checkpoint stores the days' pages and the receipts, although there
-// is a bucket for them. It must while the bucket is full, or they would be stored nowhere
-// (R3041).
+// keepPages sets whether the checkpoint stores the detailed daily totals (pages) and the records
+// of what was counted of each session (receipts), which a cluster normally keeps only in its
+// key-value bucket. The checkpoint must store them while the bucket is full, or they would be
+// stored nowhere (R3041).
 func (s *NodeTotals) keepPages(keep bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -217,9 +220,10 @@ func decodePulled(it history.Item) pulledItem {
 	return pulledItem{it, dayOfShared(it.Data)}
 }
 
-// pullLocked merges one item of the bucket: the extent, a page of receipts, or a day. It
-// ignores the receipts that were updated after the batch upTo. For a day, it returns the day's
-// key and whether the merged day may lack events.
+// pullLocked merges one item of the bucket: the extent (which events the totals cover), a page of
+// receipts (what was counted of each session), or a day's totals. It ignores the receipts that
+// were updated after the batch upTo. For a day, it returns the day's key and whether the merged
+// day may lack events.
 func (s *NodeTotals) pullLocked(it pulledItem, upTo uint64) (key dayKey, lacksEvents bool) {
 	if it.ItemKey == sharedExtentKey {
 		s.sharing.extent = nil
@@ -328,8 +332,8 @@ func (s *NodeTotals) compareExtentsLocked(boot string) {
 // writing successfully and this one has only the same recent events to add.
 //
 // If write returns history.ErrBehind, so does Push, and the caller should pull again. An item
-// that cannot be written does not hold up the others, except that a fleet's receipts are
-// written only after all of its days.
+// that cannot be written does not hold up the others, except that a fleet's receipts (its records
+// of what was counted of each session) are written only after all of its days.
 func (s *NodeTotals) Push(read Progress, urgent bool, write func(history.Item) error) error {
 	err := s.push(read, urgent, write)
 	isFull := errors.Is(err, history.ErrBucketFull)
@@ -346,8 +350,8 @@ func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) e
 		s.mu.Unlock()
 		return nil
 	}
-	// Capture the extent before the days and write it after them, so that it never claims events
-	// that the stored days lack.
+	// Capture the extent (the range of events that the totals cover) before the days and write it
+	// after them, so that it never claims events that the stored days lack.
 	own := sharedExtent{extent: s.extentLocked(), boot: read.Boot, millis: read.Millis}
 	stored, postponed := s.sharing.extent, maps.Clone(s.sharing.postponed)
 	fleets := maps.Clone(s.byFleet)
@@ -359,9 +363,10 @@ func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) e
 		for _, w := range b.unshared(fleet) {
 			_, isDay := ParseDay(w.key.Name)
 			if lacksDay && !isDay {
-				// Never store a receipt ahead of its day. A receipt does not filter the events that
-				// it has already seen, so a node that loaded it and then replayed those events into
-				// the older day would count any resend among them.
+				// Do not store the receipts (the per-session records that detect resent events) if
+				// a day's totals were not stored. A receipt checks each event only once, so a node
+				// that loaded the new receipt and replayed the log into the old totals would count
+				// the resent events twice.
 				break
 			}
 			if _, isAhead := postponed[w.key]; isAhead {
@@ -423,7 +428,8 @@ type bucketWrite struct {
 }
 
 // unshared returns the writes that would bring the bucket up to date with the fleet's totals.
-// Days come first, because a stored receipt must never be newer than the stored days.
+// Days come first, because a stored receipt (the record of what was counted of a session) must
+// never be newer than the stored days.
 func (b *FleetTotals) unshared(fleet string) (writes []bucketWrite) {
 	b.packPages()
 	b.mu.Lock()

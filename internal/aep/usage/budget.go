@@ -5,15 +5,17 @@ import (
 	"time"
 )
 
-// hourlyDays is for how many days of arrival, today included, totals keep their hours. It
-// is a month and the margin that its first day needs in another time zone.
+// hourlyDays is how many days, today included, keep their usage broken down by hour. Days go by
+// when the events arrived. It covers a month, plus a margin because the month's first day begins
+// at a different hour in another time zone.
 const hourlyDays = 35
 
 // budget bounds the totals of all fleets together (R2315).
 type budget struct {
-	// extraCells limits what the breakdown by hour costs: the number of cells beyond the first
-	// of each line. A cell takes about 15 bytes encoded, and openCellBytes while its day is open
-	// for writing.
+	// extraCells limits what the breakdown by hour costs: the number of cells beyond the first of
+	// each line. A line is one combination of names (person, project, model and so on), and a cell
+	// is its usage in one hour. A cell takes about 15 bytes encoded, and openCellBytes while its
+	// day is open for writing.
 	extraCells int
 	bytes      int64
 }
@@ -149,7 +151,8 @@ func (b *FleetTotals) reduce(date Day, to detail) {
 }
 
 // closeEarlierDays encodes each open day except the latest, and frees its table. An earlier day
-// is opened when usage is moved to other names, or when a clock is wrong.
+// is opened when its usage is reassigned, for example to another project or model, or when a
+// clock is wrong.
 func (b *FleetTotals) closeEarlierDays() {
 	if !b.hasEarlierOpenDay() {
 		return

@@ -13,8 +13,8 @@ type Change struct {
 	Spent Spending // without Amounts if the event has no usage
 }
 
-// Move reassigns amounts from the names in Entry to the names in To. Entry.Day is the day on
-// which the events with those amounts arrived.
+// Move reassigns amounts of usage from the names (person, project, model and so on) in Entry to
+// those in To. Entry.Day is the day on which the events with those amounts arrived.
 type Move struct {
 	Entry
 	To Names
@@ -26,8 +26,9 @@ type Spending struct {
 	Amounts
 	Millis int64 // the event's own time, or 0
 
-	// The other fields let the session's receipt recognize usage that was already counted,
-	// through an earlier summary that has since been lost. See [receipt].
+	// The other fields keep usage from being counted twice after the session's summary, which
+	// normally detects duplicates, has been lost. They are compared with the totals' own record of
+	// what they have counted of the session. See [receipt].
 
 	Session  uint64 // a hash of its name; 0 if the event has no usage
 	Position stream.Sequence
@@ -42,8 +43,9 @@ type Spending struct {
 	Before, After int64
 }
 
-// update is one change to one day's totals: an addition, or a move to other names. Usage that
-// the session's receipt shows to be counted has already been taken out.
+// update is one change to one day's totals: it adds usage, or reassigns usage to other names
+// (person, project, model and so on). Usage that was counted before has already been subtracted;
+// see [receipt].
 type update struct {
 	at      TimedPlace
 	date    Day // of the arrival
@@ -53,8 +55,9 @@ type update struct {
 	to      *Names // nil unless it is a move
 }
 
-// versionIncrease returns by how much the update raises its day's version. A move adds no
-// usage, so it leaves the version as it is.
+// versionIncrease returns by how much the update raises its day's version, the sum of all tokens
+// and cost that the day has counted. A move only reassigns usage, so it leaves the version as it
+// is.
 func (p *update) versionIncrease() int64 {
 	if p.to != nil {
 		return 0
@@ -70,9 +73,9 @@ type slot struct {
 
 const anyHour = 24
 
-// slotOf returns the slot for an event's usage, from two times in Unix milliseconds. It uses
-// the event's own time, unless that is in the future or more than maxLateDays old; then it uses
-// the time of arrival (R2314).
+// slotOf returns the day and hour under which to count an event's usage, from two times in Unix
+// milliseconds. It uses the event's own time, unless that is in the future or more than
+// maxLateDays old; then it uses the time of arrival (R2314).
 func slotOf(happened, arrived int64) slot {
 	if happened > arrived || happened < arrived-maxLateDays*dayMillis {
 		happened = arrived

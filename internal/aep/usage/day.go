@@ -27,9 +27,9 @@ type dayMeta struct {
 
 // day has the totals of the events that arrived for one fleet on one UTC day.
 //
-// A day is packed (encoded as it is stored), open (decoded into a table for writing), or both.
-// A day that only release 1.1.0 has written has an outline and no pages, until something
-// changes it.
+// A day is packed (encoded as it is stored), open (decoded into a table for writing), or both. A
+// day that only release 1.1.0 has written has an outline (the short stored form, without hours)
+// and no pages (the full form), until something changes it.
 type day struct {
 	dayMeta
 	// The encoded forms. Each slice of bytes is immutable, and is set to nil when a change to
@@ -96,7 +96,7 @@ func (d *day) each(visit func(Names, cell)) {
 }
 
 // table returns the day's table for writing. If the day is not open yet, it first decodes the
-// pages, or the outline if there are none.
+// day's full stored form (pages), or else the short one (outline).
 func (d *day) table() *lineTable {
 	if d.open != nil {
 		return d.open
@@ -138,8 +138,9 @@ func (d detail) bounds() bounds {
 	return fullBounds
 }
 
-// changeLine returns the index of the line for some names, which the caller is about to change.
-// It discards the encoded page and outline that contain the line.
+// changeLine returns the index of the row of totals for a combination of names, which the caller
+// is about to change. It discards the cached encodings that include the row: its page, and the
+// day's outline.
 func (d *day) changeLine(names Names) int {
 	i := d.table().lineOf(names)
 	if number := i / pageLines; number < len(d.pages) {
@@ -177,9 +178,9 @@ func (d *day) apply(p *update) {
 	}
 }
 
-// absorb adds to this day the usage that only another copy of the day has. It finds that usage
-// by comparing their outlines, so the added part has no hours. Afterwards d has the other
-// copy's version and latest event.
+// absorb adds to this day the usage that only another copy of the day has. It finds that usage by
+// comparing their outlines (short forms without hours), so the added usage has no hours either.
+// Afterwards d has the other copy's version and latest event.
 func (d *day) absorb(other *day) {
 	theirs, _ := unpackOutline(other.packedOutline())
 	ours := d.table().outline
@@ -211,8 +212,10 @@ func (d *day) absorb(other *day) {
 	clear(d.pages) // each page stores d.written, which may now be earlier
 }
 
-// adjust changes a line by amounts whose time is unknown. They are negative if the other copy
-// of the day has moved an OpenTelemetry session's usage from this line to its adapter's names.
+// adjust adds amounts whose hour is unknown to the row of totals for names, while another copy of
+// the day is merged into d. The amounts are negative if that copy has reassigned usage from this
+// row: usage that OpenTelemetry reported first moves to the names under which the agent's adapter
+// reports the same session.
 func (d *day) adjust(names Names, by Amounts) {
 	line := d.changeLine(names)
 	for _, c := range d.open.take(line, by.Negated().positive()) {

@@ -9,8 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-// CostUnits is the number of units in one of a currency. Sums of whole units do not
-// depend on the order of the events.
+// CostUnits is how many integer units of cost make one dollar, euro or other currency unit. Costs
+// are integers so that their sums do not depend on the order of the events.
 const CostUnits = 1e9
 
 // maxAmount keeps sums from overflowing.
@@ -138,8 +138,8 @@ type TimedPlace struct {
 }
 
 // covers reports whether totals whose latest event is at s have already counted an event. It
-// compares the times as well as the places, because a log that was restored from a backup uses
-// batch numbers again.
+// compares the times as well as the positions in the log, because a log that was restored from a
+// backup uses batch numbers again.
 func (s TimedPlace) covers(event TimedPlace) bool {
 	inOrder := event.Batch < s.Batch || (event.Batch == s.Batch && event.Index <= s.Index)
 	return event.Batch != 0 && inOrder && event.Millis <= s.Millis

@@ -46,9 +46,9 @@ func (b *FleetTotals) Add(at TimedPlace, change *Change) {
 	if spent := &change.Spent; DayOf(at.Millis) >= b.first {
 		p := update{at: at, date: DayOf(at.Millis), names: spent.Names, slot: slotOf(spent.Millis, at.Millis)}
 		p.amounts = b.receipts.correct(at, spent)
-		// Update the day even if the session's receipt shows a resend and nothing is left to add.
-		// The day then records the event as counted. A receipt recognizes each event only once,
-		// so a replay of the log would otherwise add the full amounts.
+		// Update the day even if the event is a resend and nothing is left to add, so that the day
+		// records the event as counted. The check for resends (receipts.correct) examines each stored
+		// event only once, so a replay of the log would otherwise add the full amounts.
 		if spent.Amounts != (Amounts{}) {
 			updates = append(updates, p)
 		}
@@ -134,8 +134,9 @@ func (b *FleetTotals) packPage() bool {
 	return false
 }
 
-// expire removes the days before first, and the receipts that were last updated before
-// receiptsMillis. It reports whether a save is due, to remove them from the checkpoint too.
+// expire removes the days before first, and the receipts (records of what was counted of each
+// session) that were last updated before receiptsMillis. It reports whether a save is due, to
+// remove them from the checkpoint too.
 func (b *FleetTotals) expire(first Day, receiptsMillis int64) (due bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,8 +9,8 @@ type bounds struct {
 }
 
 var (
-	// fullBounds hold 2,000 people with 10 projects and 5 models each, twice: tokens that
-	// come without a cost have a line of their own.
+	// fullBounds are a day's normal limits. They fit 2,000 people with 10 projects and 5 models
+	// each, at two lines per combination, since tokens without a cost get a separate line.
 	fullBounds = bounds{lines: 1 << 18, nameBytes: 4 << 20}
 	// smallBounds are those of a day that had to give up memory.
 	smallBounds = bounds{lines: maxOutlineLines, nameBytes: maxOutlineNameBytes}
@@ -36,9 +36,10 @@ type line struct {
 	cells     []cell
 }
 
-// lineTable is the decoded form of a day that is being written. It has the day's lines in the
-// order of their first use, and indexes to find them by name. Each change is also made to the
-// day's outline, so that both have the same sum.
+// lineTable is the decoded form of a day that is being written. It has the day's lines (one for
+// each combination of person, project, model and so on) in the order of their first use, and
+// indexes to find them by name. Each change is also made to the day's outline, its short stored
+// form, so that both have the same sum.
 type lineTable struct {
 	bounds  bounds
 	lines   []line
@@ -61,9 +62,10 @@ func newLineTable(b bounds) *lineTable {
 	return t
 }
 
-// lineOf returns the index of the line for some names, and adds the line if it is new. Names
-// and lines beyond the table's limits go to Overflow. Room is never freed, so the same names
-// always lead to the same line, and a later move finds the amounts where they were added.
+// lineOf returns the index of the line of totals for a combination of names, and adds the line if
+// it is new. Names and lines beyond the table's limits go to Overflow. Room is never freed, so
+// the same names always lead to the same line, and a later reassignment of usage finds the
+// amounts where they were added.
 func (t *lineTable) lineOf(names Names) int {
 	var key lineKey
 	for i, name := range names {
@@ -120,10 +122,11 @@ func (t *lineTable) add(i int, added cell) {
 	t.cells++
 }
 
-// take removes at most the wanted amounts from line i, and returns what it took from each cell.
-// It serves to move an OpenTelemetry session's usage to its adapter's names. That session
-// remembers the day of its usage but not the hour, so take begins with the latest cell: the
-// adapter's first event usually follows soon after that usage.
+// take removes at most the wanted amounts from line i, and returns what it took from each cell
+// (the line's usage in one hour). It is used when an agent's adapter begins to report a session
+// that OpenTelemetry has reported so far, and the usage moves to the adapter's names. The
+// OpenTelemetry session remembers the day of its usage but not the hour, so take begins with the
+// latest cell: the adapter's first event usually follows soon after that usage.
 func (t *lineTable) take(i int, wanted Amounts) (taken []cell) {
 	for _, c := range slices.Backward(t.lines[i].cells) {
 		part := wanted.atMost(c.positive())

@@ -10,14 +10,14 @@ import (
 // copy had, or ones that a replay will skip because a summary that was saved with the stored
 // copy has them. readUpTo is the last batch that this node has read.
 //
-// Counting only ever raises a day's version, so of two copies at the same place in the log, the
-// one with the lower version has missed something. Being later in the log proves nothing: a
-// node that restarts after retention has dropped its unread events has the latest event, but
-// the lowest version.
+// A day's version, the sum of its tokens and cost, only grows. So of two copies that have read
+// equally far in the log, the one with the lower version has missed something. Being later in the
+// log proves nothing: a node that restarts after retention has dropped its unread events has the
+// latest event, but the lowest version.
 //
-// The copy with the higher version may have less detail, though, as when release 1.1.0 has
-// added to the outline. The more detailed copy is then kept, and only the difference is added
-// to it.
+// The copy with the higher version may have less detail, though, as when release 1.1.0 has added
+// usage to the day's short stored form (outline), which has no hours. The more detailed copy is
+// then kept, and only the difference is added to it.
 func (b *FleetTotals) mergeLocked(date Day, theirs *day, readUpTo uint64) (lacksEvents bool) {
 	ours := b.days[date]
 	if ours == nil {

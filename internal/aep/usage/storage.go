@@ -15,8 +15,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// This file converts between the totals in memory and the items of a checkpoint. The caller
-// reads and stores the items. The keys of all but the extent name their fleet.
+// This file converts between the totals in memory and the items of a checkpoint. The caller reads
+// and stores the items. The keys of all but the extent name their fleet. The extent says which
+// events the totals cover. A day is stored in a short form (outline) and in full (pages). A
+// receipt records what was counted of one session.
 //
 //	Kind        Name           Holds
 //	ItemUsage   (none)         the extent
@@ -59,9 +61,9 @@ func parseDayKey(key history.ItemKey) (date Day, number int, ok bool) {
 	return date, number, ok
 }
 
-// storedDay is the encoded outline and pages of a day, as this relay last loaded or saved them.
-// A save compares the day with it to find what has changed. Unchanged parts share their bytes
-// with the day in memory.
+// storedDay is a day's totals in both encodings, short (outline) and full (pages), as this relay
+// last loaded or saved them. A save compares the day with it to find what has changed. Unchanged
+// parts share their bytes with the day in memory.
 type storedDay struct {
 	outline []byte
 	pages   map[int][]byte
@@ -85,9 +87,9 @@ func (s *storedDay) equal(other *storedDay) bool {
 	return other != nil && bytes.Equal(s.outline, other.outline) && maps.EqualFunc(s.pages, other.pages, bytes.Equal)
 }
 
-// copies decodes the day's pages and its outline, and returns how many of these two forms are
-// damaged. Normally they agree, and give one copy of the day. If release 1.1.0 has added to the
-// outline, each gives a copy of its own.
+// copies decodes the day's full form (pages) and its short form (outline), and returns how many
+// of these two forms are damaged. Normally they agree, and give one copy of the day. If release
+// 1.1.0 has added to the outline, each gives a copy of its own.
 func (s *storedDay) copies() (copies []*day, damaged int) {
 	var paged *day
 	if len(s.pages) > 0 {
@@ -158,18 +160,20 @@ func (s *NodeTotals) Load(items []history.Item, last uint64) (loaded Loaded) {
 }
 
 // NamesSince returns a range of item names with which to query a history.Catalog. The range
-// covers all pages of receipts, and the days from that of millis (in Unix milliseconds) on.
+// covers all pages of receipts (records of what was counted of each session), and the days from
+// that of millis (in Unix milliseconds) on.
 func NamesSince(millis int64) (first, before string) {
 	return DayOf(millis).String(), receiptsName + "0" // a date sorts before a letter, and "/" before "0"
 }
 
-// Adopt merges the days and receipts that another relay has saved, which is further ahead in
-// the log. Its copy of a day may end with the same event as this relay's and still have more,
-// if a deletion erased events before this relay read them.
+// Adopt merges the daily totals and the receipts (per-session records that detect resent events)
+// saved by another relay that is further ahead in the log. Its copy of a day may end with the
+// same event as this relay's and still have more, if a deletion erased events before this relay
+// read them.
 //
 // items must include each day with events that this relay has yet to read. The adopted receipts
-// have already seen those events and will not filter them again, so the days must have them
-// too.
+// have already seen those events and will not check them for resends again, so the days must have
+// them too.
 func (s *NodeTotals) Adopt(items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -204,8 +208,9 @@ func groupByDay(items []history.Item) map[dayKey]*storedDay {
 	return days
 }
 
-// loadDayLocked merges a stored day, and notes that the next save must compare it. It reports
-// how many of its forms are damaged, and whether the result may lack events.
+// loadDayLocked merges a stored day, and notes that the next save must compare it. It reports how
+// many of the day's two stored forms (short and full) are damaged, and whether the result may
+// lack events.
 func (s *NodeTotals) loadDayLocked(key dayKey, stored *storedDay) (damaged int, lacksEvents bool) {
 	b := s.ofLocked(key.fleet)
 	b.mu.Lock()
@@ -272,8 +277,9 @@ func (s *NodeTotals) loadExtentLocked(data []byte, last uint64) (intact bool) {
 	if fields.Read(data, history.CheckpointVersion, x.describe) != nil {
 		return false
 	}
-	// A running relay that recovers again already has an extent. Taking an older one would make
-	// it report the batches in between as lost, although it has counted them.
+	// A running relay that recovers again already knows up to which batch its totals reach. Taking
+	// an older value from the checkpoint would make it report the batches in between as lost,
+	// although it has counted them.
 	if s.since == 0 || x.through > s.through {
 		s.continueFromLocked(&x, last)
 	}
@@ -288,9 +294,10 @@ func (s *NodeTotals) Recounted() {
 	s.eachFleetLocked(func(_ string, b *FleetTotals) { clear(b.damaged) })
 }
 
-// Items returns the items to save in a checkpoint: the extent, and the outlines and pages that
-// have changed since they were saved, or all of them if whole is set. An item without Data is
-// to be removed. Pages are left out if a cluster's bucket keeps them.
+// Items returns the items to save in a checkpoint: the extent (which events the totals cover),
+// and the days' short forms (outlines) and full forms (pages) that have changed since they were
+// saved, or all of them if whole is set. An item without Data is to be removed. Pages are left
+// out if a cluster's bucket keeps them.
 func (s *NodeTotals) Items(whole bool) (items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -374,10 +381,11 @@ func (b *FleetTotals) changesLocked(fleet string, date Day, withPages bool) (ite
 // from empty (a damaged one).
 func differs(a, b []byte) bool { return (a == nil) != (b == nil) || !bytes.Equal(a, b) }
 
-// ReceiptKeys returns the keys of the pages of receipts that have changed since they were
-// saved, or of all pages if whole is set. A save writes them once, before the summaries.
-// Writing them again with each part of the save, as it does the days, would cost a busy fleet a
-// megabyte each time. There are no keys if a cluster's bucket keeps the receipts.
+// ReceiptKeys returns the keys of the pages of receipts that have changed since they were saved,
+// or of all pages if whole is set. A receipt records what the totals have counted of one session.
+// A save writes these pages once, before the summaries. Writing them again with each part of the
+// save, as it does the days, would cost a busy fleet a megabyte each time. There are no keys if a
+// cluster's bucket keeps the receipts.
 func (s *NodeTotals) ReceiptKeys(whole bool) (keys []history.ItemKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
