@@ -6,8 +6,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// latestCount is the largest limit at which a list simply has the latest sessions, as a client
-// that asks for a few expects. A longer list is shared equally among the people who have
+// latestCount is the largest page size at which a list simply returns the most recent sessions, as
+// a client that asks for a few expects. A larger page is shared equally among the people who have
 // sessions.
 const latestCount = 100
 

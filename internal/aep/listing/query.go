@@ -150,8 +150,9 @@ func (p *page) add(item []byte) bool {
 
 func (p *page) join() []byte { return bytes.Join(p.items, []byte(",")) }
 
-// observersKey is the key of the Queue for grants that observe all fleets. They have a queue
-// of their own, so that they cannot use up the limits of the operator's plain token (R672).
+// observersKey is the map key of the Queue for queries by grants that observe all fleets. These get
+// a queue of their own, so that they cannot use up the query limits of the operator's plain
+// (unnamed, all-fleets) token (R672).
 type observersKey struct{}
 
 // QueueOf returns the queue for g's queries. The error is a message for the client.
@@ -224,10 +225,11 @@ func (s *Queries) takeTurn(queue *Queue, read func()) {
 	})
 }
 
-// inSlices is like InTurn, but the read also yields to other queries of its own fleet (R3243).
-// read must call pause often. A fleet can have only one turn in progress, so Yield alone would
-// not let its other queries run. Instead, read runs as a coroutine: once its time slice is
-// over, pause ends the turn and continues in a new one.
+// inSlices calls read with the exclusive right to read memory (a turn), like InTurn, but lets other
+// queries of the same fleet run in between (R3243). read must call pause often. A fleet can have
+// only one turn in progress, so yielding within a turn would let only other fleets run. Instead,
+// read runs as a coroutine: once its time slice is over, pause ends the turn and continues in a new
+// one.
 func (s *Queries) inSlices(queue *Queue, read func(pause func())) {
 	resume, stop := iter.Pull(func(endTurn func(struct{}) bool) {
 		if s.store.IsShut() {

@@ -24,8 +24,9 @@ func (t *Watches) RowOf(f *hub.Fleet, session string) (FleetRow, bool) {
 	return FleetRow{f, r}, true
 }
 
-// NoteChanges starts or stops tracking the changes that affect rows: those of the summaries,
-// and of other nodes' claims. One goroutine at a time.
+// NoteChanges starts or stops tracking the changes that affect the live session list: changes to
+// session summaries, and to which sessions have an agent connected to another node. One goroutine
+// at a time.
 func (t *Watches) NoteChanges(on bool) {
 	if t.hub.Summaries.NoteChanges(on) {
 		t.router.MirrorClaims(on)

@@ -59,8 +59,9 @@ func (s *Queries) PlainSessions(queue *Queue, q Query) (body []byte) {
 	return body
 }
 
-// claimsOn asks the other nodes for their claims on the sessions of a page. It waits for the
-// network, so it must not be called during a turn, which would block other queries.
+// claimsOn asks the other nodes which sessions of a page have an agent connected to them. It waits
+// for the network, so it must not be called inside InTurn or inSlices, where it would block other
+// queries.
 func (s *Queries) claimsOn(g *auth.Grant, list []listed) control.RemoteClaims {
 	names := map[string][]string{}
 	for _, l := range list {
@@ -192,8 +193,9 @@ func (r *lister) choose(list []listed) (chosen []listed, more bool) {
 	return chosen, p.more
 }
 
-// plainPage builds a page from as many of the chosen sessions as still fit once their claims
-// are added, and puts them back into the list's order.
+// plainPage builds a page for GET /sessions without since. chosen is in order of priority. It takes
+// as many sessions as still fit once the details of their agents' connections are added, and then
+// restores the order by latest write.
 func plainPage(q Query, chosen []listed, remote control.RemoteClaims, pause func()) page {
 	p, texts := page{limit: q.Count, askedBytes: q.Bytes}, map[int][]byte{}
 	for _, l := range chosen {

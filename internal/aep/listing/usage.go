@@ -12,8 +12,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// MayReadUsage returns why a grant may not read the totals of a fleet, or with "" of those
-// that it sees. The error is a message for the client (R2313).
+// MayReadUsage returns nil if a grant may read a fleet's usage totals, and otherwise an error for
+// the client that says why not (R2313). A fleet of "" means all fleets that the grant sees.
 func MayReadUsage(g *auth.Grant, fleet string) error {
 	switch {
 	case !g.Can(auth.Observe):

@@ -14,8 +14,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// rowWires is the number of wire formats of a row. A row's form is the index of its capture
-// ceiling times rowWires, plus its wire format.
+// rowWires is the number of wire formats in which a row of the session list can be sent. Each
+// encoding of a row has a number, its stream.Form: the index of the reader's capture ceiling (how
+// much content it may see) times rowWires, plus the wire format.
 const rowWires = entry.WirePlain + 1
 
 var rowSeeds = [3]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()}
@@ -28,9 +29,10 @@ type levelSet uint8
 // appended.
 type rowChange struct {
 	from, to *FleetRow // either may be nil
-	// If removal is set, the entry removes the row, and goes to the watchers whose filter
-	// matches from but not to. Otherwise it sends the row to. A watcher that already has from
-	// is then skipped if same says that the text has not changed at its capture ceiling.
+	// If removal is set, the entry removes the row, and goes to the watchers whose filter matches
+	// the old row (from) but not the new one (to). Otherwise it sends the new row. same has a bit
+	// for each capture level at which both rows have the same text; a watcher at such a level that
+	// already has the old row is skipped.
 	removal bool
 	same    levelSet
 	// after is the cursor of the last event before this entry, if there is a history.
@@ -59,7 +61,8 @@ func (c *rowChange) subject() *FleetRow {
 	return c.to
 }
 
-// AppendKeys implements stream.Event. As for events, it appends each index key twice: for
+// AppendKeys implements stream.Event. It appends the hashes under which the fan-out index looks up
+// the watchers that may want this row. As for events, each is appended in two variants: for
 // watchers of the row's fleet, and for watchers of all fleets.
 func (c *rowChange) AppendKeys(dst []uint64) []uint64 {
 	r := c.subject()
@@ -121,9 +124,9 @@ func NewRowSelector(g *auth.Grant, own *hub.Fleet, filter aep.RowFilter, events 
 	return entry.Shared(s, own)
 }
 
-// maxFreeKeys bounds the index keys that a watch gets for its filter on events. A larger
-// filter is not indexed. These keys are not charged to the fleet's memory budget, so that the
-// index is never the reason for refusing a watch (R3222).
+// maxFreeKeys bounds the entries that a watch's event filter may add to the fan-out index, which
+// finds the watchers of a changed row. A larger filter is not indexed. The entries are not charged
+// to the fleet's memory budget, so that the index is never the reason for refusing a watch (R3222).
 const maxFreeKeys = 1024
 
 // Size implements fanout.Sized.

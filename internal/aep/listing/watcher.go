@@ -17,9 +17,9 @@ const (
 	// requestGap is the least time between two snapshots for one connection, so that a client
 	// cannot keep the relay busy by repeating its watch (R1128).
 	requestGap = 250 * time.Millisecond
-	// A routine change of a row may be delayed by 1/holdShare of a tick. The changes of one
-	// tick then share a write, and the writes to thousands of viewers are spread over that
-	// time.
+	// A non-urgent change to the session list may be delayed by 1/holdShare of the update interval.
+	// The changes of one periodic update then share a socket write, and the writes to thousands of
+	// viewers are spread over that time.
 	holdShare = 10
 )
 

@@ -7,8 +7,9 @@ type Outage struct {
 	Refuses  bool   // watches and readers with a cursor must go to another node (R1632)
 }
 
-// SetOutdated sets what later snapshots say, and reports whether that is a change. If
-// so, the caller renews every watcher. Any goroutine.
+// SetOutdated sets the reason, sent with later snapshots of the session list, why the list may be
+// out of date; "" means that it is current. It reports whether the reason has changed. If so, the
+// caller sends every watcher a new snapshot. Any goroutine.
 func (t *Watches) SetOutdated(reason string) (changed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

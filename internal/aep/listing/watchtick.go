@@ -33,8 +33,9 @@ const (
 	startsAtOnce = 128
 )
 
-// Watches is the node's state of all watches. While there are any, one goroutine
-// turns changed sessions into entries, and answers requests for snapshots.
+// Watches is the node's state for all watches (subscriptions to the live session list). While there
+// are any, one goroutine turns changed sessions into entries of the in-memory log, and answers
+// requests for snapshots.
 type Watches struct {
 	// Immutable after construction.
 	hub    *hub.Hub
@@ -271,10 +272,11 @@ type snapshotRound struct {
 	behind   int // the tables that have yet to apply the changes from before it
 }
 
-// beginSnapshots takes the waiting requests for snapshots. Each is answered once the tables
-// that it needs are up to date. If changes are pending and no tick has sent any for a whole
-// tick interval, it also starts a tick early, so that the snapshots are fresh, and returns
-// true. That is limited because a tick visits every row.
+// beginSnapshots takes the waiting requests for snapshots of the session list. Each is answered
+// once the fleets' row tables that it needs are up to date. If changes are pending and no tick
+// (periodic update) has sent any for a whole interval, it also starts a tick early, so that the
+// snapshots are fresh, and returns true. Early ticks are rationed this way because a tick visits
+// every row.
 func (t *Watches) beginSnapshots() (ticked bool) {
 	t.mu.Lock()
 	requests := t.requests
@@ -325,9 +327,10 @@ func (t *Watches) hasChanges() bool {
 	return false
 }
 
-// sendSnapshot sends a snapshot to a round's watchers. It runs between turns, when the tables
-// reflect exactly the changes that are in the log. So each watcher can continue at the log's
-// next position without missing or repeating a change.
+// sendSnapshot sends one snapshot of the session list to all watchers whose requests are in round.
+// It runs between updates of the row tables, when those reflect exactly the changes that are in the
+// log. So each watcher can continue at the log's next position without missing or repeating a
+// change.
 func (t *Watches) sendSnapshot(round *snapshotRound) {
 	began := time.Now()
 	t.coversAll = t.coversAll || round.fleet == nil

@@ -17,15 +17,15 @@ const (
 	// loopPoll is how often a table that waits for the loops to match its rows checks their
 	// progress.
 	loopPoll = 500 * time.Microsecond
-	// heldRows is the number of waiting rows above which a fleet is reported as held when a
-	// fleet with fewer goes first (R1849). A backlog of a few turns is normal, and not worth
-	// reporting.
+	// heldRows is the backlog of row updates above which a fleet is reported as being delayed by
+	// others, when a fleet with a smaller backlog is served before it (R1849). A backlog of a few
+	// times rowsPerTurn is normal, and not worth reporting.
 	heldRows = 256
 )
 
-// backlog is the work that a table has left. The table fetches more urgent or routine changes
-// only when it has applied the earlier ones of that kind. So the limits on the summaries also
-// bound the backlog.
+// backlog has the changed sessions whose rows a fleet's table has yet to update. Changes are urgent
+// (to questions) or routine, and the table fetches more of a kind only when it has applied the
+// earlier ones. So the limits on the number of session summaries also bound the backlog.
 type backlog struct {
 	urgent  []string // sessions whose questions have changed
 	routine []string // those of a tick, or those that a snapshot waits for
@@ -45,9 +45,10 @@ type backlog struct {
 
 func (b *backlog) size() int { return len(b.urgent) + len(b.routine) }
 
-// enqueue schedules a turn for a table that has work. The loops match all fleets' entries in
-// log order, so one fleet's rows could delay another's. On a relay with several fleets, a
-// table therefore waits until the loops have matched all but its latest turn (R1848).
+// enqueue schedules a turn (one batch of row updates) for a fleet's table, if it has work. The
+// event loops match all fleets' log entries against subscribers in log order, so one fleet's rows
+// could delay another's. On a relay with several fleets, a table therefore waits until the loops
+// have processed all but its latest batch (R1848).
 func (t *Watches) enqueue(table *rowTable) {
 	hasWork := table.size() > 0 || table.tickDue || len(table.asked) > 0
 	if table.queued || !hasWork {
@@ -98,8 +99,8 @@ func (t *Watches) takeTurn() {
 	runtime.Gosched() // or the loops may wait for the end of a time slice
 }
 
-// advanceRounds records that one more table is up to date for each of the rounds, and sends
-// the snapshots that were waiting only for that table.
+// advanceRounds records that one more fleet's table is up to date for each of rounds (groups of
+// requests that share a snapshot), and sends the snapshots that were waiting only for that table.
 func (t *Watches) advanceRounds(rounds []*snapshotRound) {
 	for _, round := range rounds {
 		round.behind--
@@ -131,9 +132,9 @@ func (t *rowTable) takeRoutine() {
 	t.covered, t.asked = t.asked, nil
 }
 
-// sendRows applies one turn's worth of a table's changes, and appends them to the in-memory
-// log. Changed questions go first. They leave up to half of the turn to the tick's changes,
-// because only a tick removes rows.
+// sendRows updates up to rowsPerTurn of a table's rows, and appends the changes to the in-memory
+// log. Sessions whose questions have changed go first. But up to half of the batch is reserved for
+// the changes from the periodic update, because only that update removes rows.
 func (t *Watches) sendRows(table *rowTable) {
 	urgent := takeFront(&table.urgent, max(rowsPerTurn/2, rowsPerTurn-len(table.routine)))
 	list := table.update(nil, t, urgent, true)

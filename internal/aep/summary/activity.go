@@ -24,9 +24,9 @@ const (
 var BeforeAll = stream.Sequence{Seq: -1}
 
 // activity derives a session's state (active, waiting, idle or ended) from its events (R58). It
-// compares the events' positions, so they may arrive in any order and more than once. The order
-// of arrival matters in one case only: of several texts for one open question's id, the first
-// to arrive is kept (repeats.go).
+// compares the events' positions (epoch and sequence number), so they may arrive in any order and
+// more than once. The order of arrival matters in one case only: if several events ask different
+// questions under the id of one open question, the first to arrive is kept (repeats.go).
 type activity struct {
 	origin  Origin
 	endedAt stream.Sequence // of the last session.ended
@@ -192,11 +192,11 @@ func (c boundary) closes(m boundary) bool {
 	return (c.key == m.key || c.key == m.run) && !c.at.Less(m.at)
 }
 
-// isClosed reports whether a run or question that has just arrived was closed already. Usually
-// w.closings has the event that closed it. That list is bounded, so m also counts as closed if
-// its position was seen before and precedes a closing that was dropped: it is then a resend. A
-// position equal to that closing's does not count, because a client may send several questions
-// at one position (R3355).
+// isClosed reports whether m, a run or question that has just arrived, was closed already. Usually
+// the event that closed it is in w.closings, but that list drops its oldest events when full. So m
+// also counts as closed, being a resend, if its position (epoch and seq) was seen before and is
+// lower than that of a dropped closing event. An equal position does not count, because a client
+// may send several questions at one position (R3355).
 func (w *work) isClosed(m boundary, seen bool) bool {
 	return (seen && m.at.Less(w.settled)) || slices.ContainsFunc(w.closings, func(c boundary) bool { return c.closes(m) })
 }
@@ -252,8 +252,9 @@ func (m *boundary) textBytes() int {
 	return len(m.name)
 }
 
-// putBoundary inserts m. Of two boundaries with one key, the later stays. If the list is
-// full, it drops the earliest boundary and returns its position.
+// putBoundary inserts m into a list of boundaries: events that open or close a run or question. Of
+// two with the same key (the hash of the run or question), the later stays. If the list is full, it
+// drops the earliest boundary and returns its position.
 func putBoundary(list []boundary, m boundary, limit int) (_ []boundary, dropped stream.Sequence) {
 	if i := slices.IndexFunc(list, func(o boundary) bool { return o.key == m.key }); i >= 0 {
 		if !list[i].at.Less(m.at) {

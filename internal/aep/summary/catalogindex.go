@@ -75,8 +75,9 @@ func (t *Table) noteEvictedLocked(m *summary) {
 	}
 }
 
-// noteUncatalogedLocked counts an entry of the catalog's index as obsolete, because its summary
-// was erased or loaded into memory. It drops the index once most entries are obsolete.
+// noteUncatalogedLocked counts an entry in the index of the catalog (the summaries on disk) as
+// obsolete, because its summary was erased or loaded into memory. It drops the index once obsolete
+// entries exceed half of its capacity.
 func (t *Table) noteUncatalogedLocked() {
 	if t.inCatalog != nil && t.inCatalog.noteObsolete() {
 		t.inCatalog = nil

@@ -19,8 +19,9 @@ const (
 	claimPresent
 )
 
-// SetClaimed says whether anybody claims a session, which need not have a summary. The
-// end of a claim must be reported too.
+// SetClaimed records whether a session is claimed, that is, whether an agent's socket has
+// registered to receive its commands. The session need not have a summary. The caller must also
+// report when a claim ends.
 func (t *Table) SetClaimed(name string, claimed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -154,8 +154,8 @@ func (d *Description) lastQuestion() *aep.Event {
 	return nil
 }
 
-// Text returns the JSON members that follow from the session's events. If last is
-// nil, the latest open question takes its place.
+// Text returns the members of the session's JSON object that are derived from its events. last is
+// shown as "last_event"; if it is nil, the latest open question is shown instead.
 func (d *Description) Text(last *aep.Event, ceiling aep.Ceiling) []byte {
 	b := jsontext.AppendQuoted([]byte(`"session":`), d.session)
 	b = jsontext.AppendQuoted(append(b, `,"agent":`...), d.agent)
@@ -164,8 +164,9 @@ func (d *Description) Text(last *aep.Event, ceiling aep.Ceiling) []byte {
 	return d.appendDetails(d.appendQuestions(b, ceiling), ceiling)
 }
 
-// listedText returns an event as the list shows it: a large one at a lower
-// capture level, or as null if even its envelope is too large.
+// listedText returns an event's JSON for the list of sessions. An event that is too large is
+// reduced to the capture level "none", which strips its content. If it is still too large, the
+// result is null.
 func listedText(ev *aep.Event, ceiling aep.Ceiling) []byte {
 	if ev != nil {
 		for _, c := range [...]aep.Ceiling{ceiling, aep.CeilingAt(aep.LevelNone)} {

@@ -54,9 +54,9 @@ func (x *index) add(w LastWrite, common aep.Common) {
 
 func commonBytes(c aep.Common) int64 { return int64(unsafe.Sizeof(c)) + int64(len(c)) }
 
-// noteObsolete counts an entry whose summary is gone, and reports whether over half of the
-// entries are obsolete. The caller then drops the index: rebuilding it costs no more than the
-// changes that made it obsolete.
+// noteObsolete counts an index entry whose summary is gone, and reports whether such entries now
+// exceed half of the index's capacity (its number of blocks times blockSessions). The caller then
+// drops the index: rebuilding it costs no more than the changes that made it obsolete.
 func (x *index) noteObsolete() (mostly bool) {
 	x.obsolete++
 	return 2*x.obsolete > len(x.blocks)*blockSessions
@@ -103,8 +103,9 @@ func (b *block) build() (growthBytes int64) {
 }
 
 // candidates returns the offsets of the block's entries that a filter may match. sets is
-// filter.Candidates(); a match needs a key from each set. A false match may cost a read from
-// disk, so this intersects all sets instead of using only the most selective one.
+// filter.Candidates(): sets of hashed attribute values, of which a matching entry must have one
+// from each set. A false match may cost a read from disk, so this intersects the results for all
+// sets instead of using only the most selective one.
 func (b *block) candidates(filter *aep.Filter, sets [][]uint64) (offsets []uint16) {
 	var served bool
 	if b.postings != nil {

@@ -14,8 +14,9 @@ type loss struct {
 	millis int64
 }
 
-// NoteLoss says that events of unknown sessions are missing before a place, which was
-// stored at millis. One goroutine at a time.
+// NoteLoss records that the history has lost events before the storage location at, which was
+// written at millis (Unix time). It is not known which sessions they belonged to, so any summary
+// last written before at counts as incomplete. One goroutine at a time.
 func (s *Set) NoteLoss(at Place, millis int64) {
 	if at.Compare(s.loss.Load().at) < 0 { // a checkpoint knew of a later one
 		return
@@ -95,9 +96,10 @@ func (t *Table) suspectsLocked(m *summary, ev *aep.Event, millis int64) bool {
 	if lostMillis == 0 || isBeginning(ev) {
 		return false
 	}
-	// A loss stops mattering after the history's maximum age, when the lost summary would have
-	// expired anyway. Most OpenTelemetry sessions send no start event and would all be
-	// suspected, so for them it stops mattering after silentRowFor at the latest.
+	// After a loss, a session that first appears in mid-stream is suspected of lacking events. That
+	// ends after the history's maximum age, when a lost summary would have expired anyway. Most
+	// OpenTelemetry sessions send no start event and would all be suspected, so for them it ends
+	// after silentRowFor at the latest.
 	doubt := t.set.maxAgeMillis.Load()
 	if m.origin.reports && (doubt == 0 || doubt > silentRowFor.Milliseconds()) {
 		doubt = silentRowFor.Milliseconds()

@@ -9,8 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/pairing"
 )
 
-// maxLoadedOwners bounds what a table remembers of the catalog's owners. It exceeds the
-// sessions of the largest request that the default settings allow.
+// maxLoadedOwners bounds a table's cache of session owners that were read from disk. It is larger
+// than the number of sessions that one request can name under the default settings.
 const maxLoadedOwners = 1 << 15
 
 // Ownership says whose a session is. Its first event in the log decides all of it.
@@ -21,10 +21,11 @@ type Ownership struct {
 	Holder string        // the only publisher of an exclusive session, or ""
 }
 
-// noteOwnership records how the session's first event was stamped, and the holder (the only
-// publisher allowed) that it names. Release 1.1.0 would treat a new field in a stored summary
-// as damage. So both are kept as a note inside the common attributes: one byte for the stamp,
-// then the holder (R2524).
+// noteOwnership records the stamp of the session's first event (which ownership attributes the
+// relay wrote into it), and the holder that the event names (the only publisher allowed in an
+// exclusive session). Release 1.1.0 would treat a new field in a stored summary as corruption. So
+// both are packed into the existing field m.common: one byte for the stamp, then the holder
+// (R2524).
 func (m *summary) noteOwnership(first *aep.Event, stamp history.Stamp) {
 	note := string(rune(stamp))
 	if stamp == history.StampedHolder {
@@ -41,8 +42,9 @@ func (m *summary) ownership() Ownership {
 	return t
 }
 
-// OwnerSources returns the names that decide a session's owner, in their order: its own, and
-// for ID.N also that of ID.(N-1) and ID (R1713). Unused elements are empty.
+// OwnerSources returns the names of the sessions that decide who owns a session, in order of
+// precedence. The first is the session itself. A session named ID.N continues earlier ones, so
+// ID.(N-1) and ID follow (R1713). Unused elements are empty.
 func OwnerSources(session string) (names [3]string) {
 	names[0] = session
 	id, part := pairing.Split(session)
@@ -55,9 +57,9 @@ func OwnerSources(session string) (names [3]string) {
 	return names
 }
 
-// OwnershipAmong returns the ownership of a session. lookup returns what is known under one
-// exact name. A session ID.N that does not exist yet inherits the owner of ID.(N-1) or ID,
-// which it continues, but not their holder.
+// OwnershipAmong returns the ownership of a session. lookup returns what is known under one exact
+// name. A session ID.N that does not exist yet inherits the owner of ID.(N-1) or ID, which it
+// continues. It does not inherit their restriction to a single publisher (Holder).
 func OwnershipAmong(session string, lookup func(name string) Ownership) Ownership {
 	if own := lookup(session); own.Exists {
 		return own
@@ -165,9 +167,10 @@ func (t *Table) UnloadOwners(now time.Time) {
 	}
 }
 
-// isFromNonOwnerLocked reports whether an event comes from somebody other than its session's
-// owner, or other than the holder of an exclusive session. Such an event can be admitted if it
-// races with the session's first event, which decides both (R1712, R2522).
+// isFromNonOwnerLocked reports whether an event comes from somebody other than the person who owns
+// its session or, if the session is restricted to one publisher, from another publisher. Such an
+// event can get past admission if it races with the session's first event, which decides both the
+// owner and that publisher (R1712, R2522).
 func (t *Table) isFromNonOwnerLocked(ev *aep.Event, stamp history.Stamp) bool {
 	ownership := OwnershipAmong(ev.Session(), t.ownershipLocked)
 	if ownership.Owner != "" && ownership.Owner != ev.Owner() {

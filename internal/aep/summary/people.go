@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// MaxPeople bounds the people who are told apart in a fleet. The sessions of further
-	// ones count as those without a person.
+	// MaxPeople bounds the people whom a fleet tracks separately. The sessions of any further
+	// people are grouped with the sessions that name no person.
 	MaxPeople = 10_000
-	// ModestBytes is the size up to which people count as equal when summaries must be evicted.
-	// If many people have a few sessions each, the one with the most bytes is not misbehaving.
-	// That person has probably just been asked a question, of which a summary keeps up to 64
-	// KiB.
+	// ModestBytes is the memory use up to which all people are treated alike when choosing whose
+	// summaries to evict; above it, the heaviest user goes first. If many people have a few
+	// sessions each, the one with the most bytes is not misbehaving. That person has probably just
+	// been asked a question, of which a summary keeps up to 64 KiB.
 	ModestBytes = 128 << 10
 	// personBytes includes a person's share of the map and the heap.
 	personBytes = int64(unsafe.Sizeof(person{})) + 56
@@ -169,8 +169,8 @@ func (hs Holdings) Sum() (sum Holding) {
 	return sum
 }
 
-// Level returns the highest cap such that reducing every larger holding to it frees at least
-// excess in total. It returns 0 if that much cannot be freed.
+// Level returns the highest cap on each fleet's or person's amount such that cutting all larger
+// amounts down to it frees at least excess in total. It returns 0 if that much cannot be freed.
 func (hs Holdings) Level(excess int64) int64 {
 	if excess <= 0 {
 		return math.MaxInt64

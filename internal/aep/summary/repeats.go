@@ -10,14 +10,15 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// Any publisher of a session can repeat a question's id or rename the session, and
-// nothing in an event proves who sent it. So the text that came first stays, whatever
-// the positions say, and the row tells readers what has happened since.
+// Any publisher of a session can send a different question under an open question's id, or rename
+// the session, and nothing in an event proves who sent it. So the question that arrived first is
+// kept, whatever the sequence numbers say, and the session's row in the session list flags any
+// later conflicting text or renaming.
 
-// note is a one-character flag for something that has happened to an open question. The flags
-// are kept at the start of boundary.name, before the wording (a digest) of a question that is
-// too large to keep. Release 1.1.0 stores that field without using it, whereas it would treat a
-// new field as damage (R2503).
+// note is a one-character flag for something that has happened to an open question. The flags are
+// kept at the start of the string boundary.name, whose remainder is the question's fingerprint if
+// the question is too large to keep whole. That field is reused because release 1.1.0 stores but
+// ignores it, whereas it would treat a new field as corruption (R2503).
 type note string
 
 const (
@@ -98,10 +99,11 @@ func (m *boundary) asksAs(ev *aep.Event) bool {
 	return bytes.Equal(first, ev.Text()) || aep.WordingOf(first) == aep.WordingOfRepeat(ev.Text(), first)
 }
 
-// yieldsTo reports whether ev, which has the same wording as the open question, should replace
-// the kept event because it is later and offers a different way to answer (R2501). The owners
-// must be equal too. Readers show the owner, but the wording leaves it out, because the relay
-// may write a different owner into a resend.
+// yieldsTo reports whether ev, which asks the same thing as the open question m, should replace m's
+// stored event because it is later and offers a different way to answer (R2501). The two events
+// must also name the same owner, because readers display it. That is checked here since the
+// fingerprint by which questions are compared omits the owner: the relay may write a different one
+// into a resend.
 func (m *boundary) yieldsTo(ev *aep.Event) bool {
 	if !m.hasData() || isLarge(ev) || m.event.Owner() != ev.Owner() {
 		return false
@@ -109,9 +111,10 @@ func (m *boundary) yieldsTo(ev *aep.Event) bool {
 	return m.isAskedBefore(ev) && !m.event.SameData(ev)
 }
 
-// isLargeRestart is like yieldsTo, for a question that was too large to keep whole. Readers
-// fetch its text from the session's buffer, which stores a repeated question only if it comes
-// from a new source. So only such a repeat replaces the kept event.
+// isLargeRestart reports whether ev, a later repeat of the open question m, should replace m's
+// stored event when the question was too large to keep whole. Readers fetch such a question's text
+// from the session's buffer of recent events, which stores a repeat only if its source attribute is
+// new, as after an agent's restart. So only such a repeat qualifies.
 func (m *boundary) isLargeRestart(ev *aep.Event) bool {
 	if m.event == nil || m.wording() == "" || m.event.Owner() != ev.Owner() {
 		return false
@@ -119,9 +122,10 @@ func (m *boundary) isLargeRestart(ev *aep.Event) bool {
 	return m.isAskedBefore(ev) && m.event.Source() != ev.Source()
 }
 
-// replaceLarge replaces a large open question with a repeat from a new source, and keeps its
-// flags. It computes the wording again, because the stored wording must be that of the kept
-// event's source.
+// replaceLarge handles an open question that is too large to keep whole, and is stored as an event
+// without its data plus a fingerprint of the full text. It replaces that event with ev, a repeat
+// from a new source, and keeps the conflict and renamed flags. The fingerprint covers the source,
+// so it is computed again to match the new event.
 func (m *boundary) replaceLarge(ev *aep.Event) {
 	if kept := keptQuestion(ev); kept != nil && kept != ev {
 		m.event = kept

@@ -51,17 +51,17 @@ func (a *activity) occurrenceOf(ev *aep.Event) stream.Sequence {
 	return at
 }
 
-// worksOn reports whether an OpenTelemetry session has an event after the end of its last run.
-// Such an event belongs to a run that is still going, whose span is exported only when it ends.
-// a.work must not be nil.
+// worksOn reports whether an OpenTelemetry session is still working: it has an event after the end
+// of its last run. Such an event belongs to a run in progress, which is not visible yet because a
+// run's span is exported only when it ends. a.work must not be nil.
 func (a *activity) worksOn() bool {
 	return a.origin.reports && a.latest.Epoch-a.work.runEnded.Epoch > spanSlack.Microseconds()
 }
 
-// seeReport counts an event of an OpenTelemetry session, as see does for other sessions, and
-// reports whether it is a resend. Two nodes may give different events the same position, so
-// positions cannot show that. known does: it says that the event's id was seen before (R1242).
-// m.seen has a single range, from the lowest position to the highest.
+// seeReport counts an event of an OpenTelemetry session, and reports whether it is a resend. Other
+// sessions detect resends by sequence position, but here two nodes may give different events the
+// same position. So the caller passes known, which says that the event's id was seen before
+// (R1242). m.seen is kept as a single range, from the lowest position to the highest.
 func (m *summary) seeReport(at stream.Sequence, known bool) (seen bool) {
 	if len(m.seen) == 0 {
 		m.seen, known = []seenRange{{at, at}}, false // its id may have outlasted a summary
@@ -81,8 +81,9 @@ func (m *summary) hasFallenSilent(now int64) bool {
 	return now-m.millis >= reportsFor.Milliseconds() && m.origin.reports
 }
 
-// heard reports whether a session's source seems alive: it has lately sent any event or
-// heartbeat (R1102). For a session that only reports, only its own events count (R1244).
+// heard reports whether a session's source seems alive: it has lately sent any event or heartbeat
+// (R1102). For a session made from OpenTelemetry exports, only that session's own events count
+// (R1244).
 func (m *summary) heard(now int64) bool {
 	if m.origin.reports { // its source may be that of many others
 		return !m.hasFallenSilent(now)

@@ -73,9 +73,10 @@ func (w *work) isSuperseded(q boundary) bool {
 	return asked < w.rerunEpoch(startKey(q.event.Source())) && q.event.AnswersByControl()
 }
 
-// describeClosings reads or writes the reruns and the closings as one list, because the stored
-// format cannot gain a field. An earlier release takes the reruns for closings that match no
-// question or run (SUMMARY-6).
+// describeClosings encodes or decodes two lists as one, because the stored format cannot gain a
+// field: w.reruns (program restarts and repeated questions) and w.closings (answers and ends of
+// runs). An earlier release reads the reruns as closings that match no question or run, and so
+// close nothing (SUMMARY-6).
 func (w *work) describeClosings(c *fields.Codec) {
 	both := slices.Concat(w.reruns, w.closings)
 	fields.List(c, &both, describeBoundary)

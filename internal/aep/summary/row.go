@@ -98,9 +98,10 @@ func (t *Table) Row(name string) (_ Row, ok bool) {
 	return Row{m.name, t.fleet, m.common, t.isClaimedLocked(m), c}, true
 }
 
-// RowNames lists the sessions that have a row: first those with an open question, then the
-// other open ones, then the ended ones. Within each group the fleet's people take turns, and
-// each person's claimed sessions come first.
+// RowNames returns the sessions that have a row in the live session list: first those with an open
+// question, then the other open ones, then the ended ones. Each group is ordered round-robin by
+// person, and each person's claimed sessions (those whose agent is connected for commands) come
+// first.
 func (t *Table) RowNames() []string { return t.sweep(time.Now().UnixMilli(), true) }
 
 // The following methods append members, each after a comma.
@@ -167,8 +168,9 @@ func appendFlag(b []byte, name string, set bool) []byte {
 	return append(append(append(b, `,"`...), name...), `":true`...)
 }
 
-// SetClaim adds what the summary does not know: the sockets that claim the session. A connected
-// agent counts as alive, and only its superseded questions stay stale.
+// SetClaim adds to a session's row what its summary does not know: whether an agent's socket is
+// connected to take the session's commands. If so, the agent counts as alive, and a question stays
+// stale (no longer awaited) only if the agent has restarted without asking it again.
 func (c *content) SetClaim(cl Claim) {
 	c.Claim = cl
 	if cl.Connected {

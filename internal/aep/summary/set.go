@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// The history's index and the summaries together get 1/summaryShare of its size.
-	// For the demo's sessions they take about 1.7 % and 4.4 %.
+	// The history's index and the summaries together may use memory equal to 1/summaryShare of the
+	// history's size. For the demo's sessions, the index takes about 1.7 % of that size, and the
+	// summaries 4.4 %.
 	summaryShare    = 16
 	minSummaryBytes = 8 << 20
 	// MinShareBytes is the smallest share of the summaries' memory that a fleet gets.
@@ -73,8 +74,9 @@ func (s *Set) Begin(keeping Keeping, maxAge time.Duration) {
 
 func (s *Set) keeping() Keeping { return Keeping(s.keeps.Load()) }
 
-// Scratch returns an empty temporary table, into which summaries from the catalog can be loaded
-// for reading. It knows t's losses, and does not count against t's memory budget.
+// Scratch returns an empty temporary table, into which summaries from disk can be loaded for
+// reading. It inherits t's record of lost events, so that it flags the same summaries as
+// incomplete. It does not count against t's memory budget.
 func (t *Table) Scratch() *Table {
 	set := NewSet()
 	set.loss.Store(new(t.latestLoss()))
@@ -125,8 +127,8 @@ func (s *Set) makeRoom(grown *Table) {
 	}
 }
 
-// NoteChanges starts or stops the noting of changed sessions, and reports whether that
-// is a change. Start it before reading rows. One goroutine at a time.
+// NoteChanges turns the tracking of changed sessions on or off, and reports whether the setting has
+// changed. Turn it on before reading the rows of the session list. One goroutine at a time.
 func (s *Set) NoteChanges(on bool) (changed bool) {
 	if s.watched.Swap(on) == on {
 		return false

@@ -41,8 +41,9 @@ func RowsOfClass(class uint8) int {
 	return maxRows
 }
 
-// MayHaveRow reports whether a stored summary is recent enough that it may have a row. If not,
-// no older summary of its class has one either. now is in Unix milliseconds.
+// MayHaveRow reports whether a stored summary is recent enough that it may have a row in the live
+// session list. If not, no older summary of the same class (ended, quiet or waiting) has one
+// either. now is in Unix milliseconds.
 func MayHaveRow(it history.Item, now int64) bool {
 	if it.Class == ClassEnded {
 		return now-it.Millis < endedRowFor.Milliseconds()
@@ -198,9 +199,9 @@ func (t *Table) LoadAll(items []history.Item) error {
 }
 
 // Salvage loads the intact summaries of a checkpoint that is being replaced, and marks them as
-// unsaved. first is the log's oldest batch. The ids of earlier events are lost, so an
-// OpenTelemetry session that began before it can no longer recognize all resends, and is marked
-// as incomplete (R1227).
+// unsaved. first is the oldest batch still in the log. OpenTelemetry sessions detect resends by
+// event id, and the ids from before that batch are lost. So such a session that began earlier can
+// no longer recognize all resends, and is marked as incomplete (R1227).
 func (t *Table) Salvage(items []history.Item, first uint64) {
 	var list []stored
 	for _, it := range items {

@@ -107,9 +107,10 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m, state := t.byName[ev.Session()], ""
-	// A save takes time, so a summary can be newer than the checkpoint's mark. If the mark
-	// is at batch 100 and the summary was saved at 103, a start reads 101 to 103 again, and
-	// their usage would count twice (SUMMARY-1).
+	// Skip an event that the summary already includes. A start replays the log from where the last
+	// checkpoint began, but saving takes time, so a summary can be newer. If the checkpoint began
+	// at batch 100 and the summary was saved at 103, batches 101 to 103 are read again, and their
+	// usage would count twice (SUMMARY-1).
 	if m != nil && durable && at.Compare(m.written) <= 0 {
 		return false
 	}
@@ -144,9 +145,10 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	m.suspect = t.suspectsLocked(m, ev, millis)
 	m.noteEarlierQuestion(ev, added)
 	if !m.origin.reports && !m.endedAt.Less(PositionOf(ev)) {
-		// The event is not after its session's end, so it changes no state. That is right for
-		// a late event. But a job that runs again without a new epoch looks the same, and its
-		// questions would never be listed. The hub looks closer, and warns.
+		// The event's position is at or before its session's end, so it changes no state. That is
+		// right for a late event. But a job that runs again without raising its epoch looks the
+		// same, and its questions would never be listed. So tell the caller, the hub, which checks
+		// for that case and warns.
 		added.Ended, added.EndedMillis = true, m.since
 	}
 	asked, events := len(m.questions()), m.events
@@ -159,16 +161,18 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	added.IsNew = m.events > events
 	if events == 0 {
 		t.indexLocked(m)
-		// The paired OpenTelemetry session may have reported usage before this first event of the
-		// adapter's session. That usage now moves to the adapter's names (R2302).
+		// A tool may report the same work through the adapter and through OpenTelemetry, as two
+		// sessions. If this is the adapter session's first event, usage that the OpenTelemetry
+		// session has already reported moves to this session's project, person and agent (R2302).
 		if moves, otel := adopt(t.byName, m); otel != nil {
 			added.Usage = &usage.Change{Moves: moves}
 			t.changedLocked(otel)
 		}
 	}
-	// With a catalog, the caller loads the paired sessions before a session's first event, and
-	// before each event with usage. Remembering that they are in memory saves later events a
-	// query; see MayLackPair.
+	// Sessions that report the same work (through the adapter and through OpenTelemetry) must be in
+	// memory together to count their usage once. If summaries can be on disk, the caller loads them
+	// before a session's first event, and before each event with usage. Remembering that they are
+	// loaded saves later events a query; see MayLackPair.
 	m.hasPair = m.hasPair || events == 0 || used != aep.Usage{}
 	if added.IsNew {
 		grown := m.count(ev, used)
@@ -192,8 +196,8 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	return t.resizeLocked(m, growth)
 }
 
-// resizeLocked counts the new size of m and a growth of the emitters and people, and
-// reports whether the table has grown.
+// resizeLocked updates the table's memory accounting for the new size of m, plus growth: the bytes
+// added to its records of event sources and people. It reports whether the table has grown.
 func (t *Table) resizeLocked(m *summary, growth int64) bool {
 	size := m.bytes()
 	growth += size - int64(m.size)

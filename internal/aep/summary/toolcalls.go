@@ -30,8 +30,8 @@ func (w *work) startTool(ev *aep.Event, m boundary) {
 	w.tools, w.textBytes = append(w.tools, m), w.textBytes+m.textBytes()
 }
 
-// endTool ends the earliest call of an event's tool. A row shows only the name, so
-// call ids make no difference. w may be nil.
+// endTool ends the earliest open call of the tool that ev names. The session list shows only the
+// tool's name, so there is no need to match call ids. w may be nil.
 func (w *work) endTool(ev *aep.Event, end boundary) {
 	if w == nil || len(w.tools) == 0 || !w.tools[0].at.Less(end.at) {
 		return

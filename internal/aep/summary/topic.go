@@ -37,8 +37,8 @@ type Standing struct {
 	IsStale bool
 }
 
-// StandsIn reports whether a topic still needs a person's attention, according to a table: the
-// question is open, or the run has an entry in the inbox (R2160).
+// StandsIn reports whether a topic still needs a person's attention, according to t: the question
+// is still open, or the run is still listed in the inbox of finished and failed runs (R2160).
 func (topic Topic) StandsIn(t *Table, filter *aep.Filter) (state Standing, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -17,11 +17,13 @@ import (
 const (
 	// maxParts bounds the adapter's sessions that are compared with one OpenTelemetry session.
 	maxParts = 256
-	// maxMissingParts is how many consecutive parts may be missing, because they were deleted or
-	// have expired, before the search for more parts stops.
+	// maxMissingParts bounds the gaps in the search for the sessions ID.2, ID.3 and so on, which
+	// continue a session ID. The search stops once more than this many in a row are missing, as
+	// deleted or expired ones are.
 	maxMissingParts = 8
-	// maxUnpaired bounds the entries of usage that an OpenTelemetry session remembers, so that
-	// they can be moved to the adapter's names if the adapter's session appears later.
+	// maxUnpaired bounds the usage entries that an OpenTelemetry session remembers. If the adapter
+	// later reports the same work as a session of its own, these entries are reassigned to that
+	// session's project, person and agent.
 	maxUnpaired = 16
 )
 
@@ -33,9 +35,10 @@ func (t *Table) LoadPair(session string, load func(name string) (exists bool), i
 	exists := load(session)
 	base, reports := pairing.CutOTelSuffix(session)
 	if reports {
-		// Most OpenTelemetry sessions have no adapter's session, so a new one makes a single
-		// range query instead of looking up each part. ID itself may be gone, so the range also
-		// covers each ID.N: ":" sorts right after the digits.
+		// Look for sessions in which the adapter reports the same work: ID (here base), ID.2 and so
+		// on. Most OpenTelemetry sessions have none, so a new one makes a single range query
+		// instead of looking up each name. ID itself may be gone, so the range also covers each
+		// ID.N: ":" sorts right after the digits.
 		exists = exists || t.holdsPart(base) || isStored(base, base+".:")
 	} else {
 		base, _, exists = pairing.Find(session, func(id string) bool { return load(pairing.OTelSession(id)) })
@@ -57,9 +60,10 @@ func (t *Table) holdsPart(base string) (found bool) {
 	return found
 }
 
-// MayLackPair reports whether [Table.LoadPair] must be called before an event is added. It must
-// if some summaries are only in the catalog, and either the event's session is not in memory,
-// or the event has usage and a session that is paired with it may have been evicted.
+// MayLackPair reports whether [Table.LoadPair] must be called before ev is added, to load ev's
+// session and the sessions that report the same usage. It must if some summaries are only on disk,
+// and either ev's session is not in memory, or ev has usage and one of those other sessions may
+// have been evicted.
 func (t *Table) MayLackPair(ev *aep.Event) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -111,8 +115,8 @@ func pairOf(all map[string]*summary, m *summary) (p pair) {
 	return p
 }
 
-// split records that one of the pair's sessions is being evicted, so that the pair is loaded
-// again before its next event with usage.
+// split records that one session of the pair (sessions that report the same work) is being evicted
+// from memory, so that all of them are loaded again before the next event with usage.
 func (p pair) split() {
 	for _, part := range p.parts {
 		part.hasPair, p.otel.hasPair = false, false
@@ -125,9 +129,9 @@ func (m *summary) joins(part *summary) bool {
 	return part != nil && (m.owner == "" || m.owner == part.owner)
 }
 
-// beyond returns the part of m's new usage that the other half of the pair has not reported
-// already. For each amount, the totals so count the larger of the two halves instead of their
-// sum.
+// beyond returns how much of m's new usage, grown, has not been counted already. A pair reports the
+// same work from two sides, OpenTelemetry and the adapter, and m is on one of them. For each amount
+// (tokens or cost), the totals thus count the larger side instead of the sum of both.
 func (p pair) beyond(m *summary, grown growth) growth {
 	var own, other amounts
 	for _, part := range p.parts {
@@ -153,10 +157,11 @@ func (p pair) beyond(m *summary, grown growth) growth {
 // hasCost reports whether the session has a cost in any currency.
 func (m *summary) hasCost() bool { return m.ledger != nil && m.ledger.amounts[2] > 0 }
 
-// spend returns what an event adds to the totals, given that it has increased m's usage by
-// grown. If m is part of a pair, it leaves out what the other half has reported, and uses the
-// adapter's names. An OpenTelemetry session without an adapter's session remembers the entry,
-// to move it later.
+// spend returns what an event adds to the fleet's usage totals, given that it has increased m's
+// usage by grown. If the same work is reported both by the adapter and by OpenTelemetry, it omits
+// what the other side has reported, and books the rest under the adapter session's project, person
+// and agent. An OpenTelemetry session with no adapter session yet remembers the entry, so that it
+// can be reassigned later.
 func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day usage.Day) usage.Entry {
 	p, named := pairOf(all, m), m
 	if len(p.parts) > 0 {
@@ -189,8 +194,9 @@ func modelOf(ev *aep.Event) string {
 	return ev.DataString("gen_ai.response.model")
 }
 
-// spendingOf adds to an event's change what the totals need to place it in time, and to
-// recognize it if an earlier summary of its session has counted it.
+// spendingOf builds the record that the usage totals take for an event. Besides the amounts in e,
+// it has the event's time, and what the totals need to recognize an event that was already counted
+// through an earlier, since dropped, summary of the same session.
 func spendingOf(m *summary, ev *aep.Event, grown growth, e usage.Entry) usage.Spending {
 	s := usage.Spending{
 		Names:      e.Names,
@@ -235,11 +241,11 @@ func (l *ledger) noteUnpaired(e usage.Entry) {
 	}
 }
 
-// adopt handles the first event of an adapter's session m. If its paired OpenTelemetry session
-// has already counted usage under its own names, adopt returns the moves that reassign that
-// usage to m's names, and the OpenTelemetry session, which it has changed. Only the first event
-// may do this, so that a replay of the log makes the moves at the same event, and the totals
-// can tell whether they have them.
+// adopt handles the first event of m, a session published by the adapter. An OpenTelemetry session
+// for the same work may already have added usage to the totals. If so, adopt returns the moves that
+// reassign that usage to m's project, person and agent, and the OpenTelemetry session, which it has
+// changed. Only the first event may do this, so that a replay of the log makes the moves at the
+// same event, and the totals can tell whether they have already applied them.
 func adopt(all map[string]*summary, m *summary) (moves []usage.Move, otel *summary) {
 	if m.origin.reports {
 		return nil, nil
@@ -265,11 +271,12 @@ func OTelSessionsOf(session string) []string {
 	return slices.Compact([]string{pairing.OTelSession(session), pairing.OTelSession(id)})
 }
 
-// noteAdoptedLocked must be called when an adapter's session is deleted. The usage that its
-// paired OpenTelemetry session had counted alone was moved to the deleted session's names, but
-// the OpenTelemetry summary may still list it as unmoved: that summary may have been saved
-// earlier, or another relay may have erased the deleted session's events before this one read
-// them. This clears the list, or the next session of that name would move the same usage again.
+// noteAdoptedLocked must be called when a session published by the adapter is deleted. When that
+// session began, it took over the usage that an OpenTelemetry session had reported for the same
+// work. But the OpenTelemetry summary may still list that usage as not taken over: the summary may
+// have been saved earlier, or another relay may have erased the deleted session's events before
+// this one read them. This clears the list, or the next session with the deleted one's name would
+// take over the same usage again.
 func (t *Table) noteAdoptedLocked(session string, marker Place) {
 	for _, name := range OTelSessionsOf(session) {
 		otel := t.byName[name]

@@ -9,8 +9,9 @@ func (t *Table) Bytes() int64 {
 	return t.bytes
 }
 
-// TrimTo drops the least recently written summaries from memory until at most that many bytes
-// are left. It loses no owner, open question or claimed session, so more may be left (R3021).
+// TrimTo drops the least recently written summaries from memory until at most that many bytes are
+// left. More may remain, because it keeps a summary if the session has an open question or an agent
+// connected for commands, or if dropping it would lose the record of its owner (R3021).
 func (t *Table) TrimTo(bytes int64) (dropped int, leftBytes int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

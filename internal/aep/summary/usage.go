@@ -36,8 +36,8 @@ type spent struct {
 type ledger struct {
 	spent
 	runs []runUsage // the latest few, until the session ends
-	// unpaired is what an OpenTelemetry session has added to the totals under its own names,
-	// while it had no adapter's session to pair with.
+	// unpaired is the usage that an OpenTelemetry session has added to the totals under its own
+	// project, person and agent, while no adapter session was reporting the same work.
 	unpaired []usage.Entry
 }
 

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// Which sessions have a row. Every watch begins with a snapshot of the rows, so there are
-// fewer of them than summaries (R1101).
+// These limits decide which sessions have a row in the live session list. Every client that watches
+// the list first gets a snapshot of all rows, so fewer sessions have a row than have a summary
+// (R1101).
 const (
 	maxRows      = 10_000 // of a fleet's waiting sessions, and again of its other open ones
 	maxEndedRows = 1000
@@ -33,10 +34,11 @@ func (t *Table) sweep(now int64, list bool) (names []string) {
 	return s.names
 }
 
-// rowWalk iterates over one person's summaries of one class, newest first. The class has two
-// lists: it goes through the claimed sessions (R1641), or for ended sessions the failed ones,
-// before the others. The summaries that it has passed form their list's window, and only those
-// can have a row.
+// rowWalk iterates over one person's summaries of one class (waiting, quiet or ended), to choose
+// those that get a row in the live session list. Each class has two lists, each walked newest
+// first. The first has the sessions whose agent is connected for commands (R1641), or in the ended
+// class the failed ones; the second has the rest. Only summaries that the walk has passed are
+// marked inWindow and can have a row.
 type rowWalk struct {
 	at, then *summary // in this list and in the next; either may be nil
 	skips    int      // how many more that are too old it may pass
@@ -126,8 +128,8 @@ func (s *sweeper) pass(w *rowWalk) {
 	w.at = w.at.older
 }
 
-// shut takes m and all older summaries of its list out of the window, so that they lose their
-// rows. m may be nil.
+// shut removes m and all older summaries of its list from the live session list, by clearing their
+// inWindow flag. m may be nil.
 func (s *sweeper) shut(m *summary) {
 	for ; m != nil && m.inWindow; m = m.older {
 		m.inWindow = false
