@@ -15,8 +15,10 @@ var (
 	ErrDelayTooLong = errors.New("more than 10s (fixed limit)")
 )
 
-// Urgent reports whether the event never waits for a subscription's delay: it is
-// Awaited, or of severity error or above (R1021).
+// Urgent reports whether the event is a question, a command or its acknowledgement (see
+// Awaited), or has severity error or above (R1021). The relay never holds an urgent event back
+// for a subscription's delivery delay. An urgent event also skips the wait for other events to
+// share its commit to the history (see internal/aep/store/shared.go).
 func (e *Event) Urgent() bool { return e.severity >= SeverityError || e.Awaited() }
 
 // Awaited reports whether the event is a question, a command or its acknowledgement.

@@ -51,8 +51,9 @@ func (s *Surface) openAfterCatchUp(x *serve.Exchange, grant *auth.Grant, req str
 
 // Serve implements serve.Handler.
 func (p *waitingStream) Serve(x *serve.Exchange) {
-	// Catching up may have brought events of an erased fleet that had the same name. The fleet
-	// is then withheld, so check again.
+	// Catching up with the history may have brought events of an erased fleet that had the same
+	// name. The node then refuses to serve the fleet, so that its new owner does not see them.
+	// So check for that again.
 	p.err = cmp.Or(p.err, p.s.cfg.Auth.Withheld(p.grant.Fleet))
 	switch ended := p.s.cfg.Auth.Ended(p.grant, x.Now()); {
 	case ended != nil:

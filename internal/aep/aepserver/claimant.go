@@ -37,10 +37,11 @@ type claimed struct {
 	hasHeld   bool // some of its claims may be among the fleet's Holds
 }
 
-// claim adds a claim on a session, or marks an existing one as recently active (R145).
-// Consumers and closed sockets claim nothing. If the socket would exceed maxClaims or its
-// fleet's share of memory, its least recently active claim is dropped (R146, R1835). holder is
-// the session's holder if it is exclusive, or else "".
+// claim registers the socket to receive a session's commands, or marks its existing claim as
+// recently active (R145). Consumers and closed sockets claim nothing. If the socket would
+// exceed maxClaims or its fleet's share of memory, its least recently active claim is dropped
+// (R146, R1835). holder identifies the session's only permitted publisher if the session is
+// exclusive, and is "" otherwise.
 func (k *socket) claim(session, holder string) {
 	if k.Greeting.Load().Role == aep.RoleConsumer || k.peer.Gone() {
 		return
@@ -98,8 +99,9 @@ func (k *socket) dropClaim(el *list.Element) (freedBytes int64) {
 	return claimSize(session)
 }
 
-// hold records that this socket is the holder of an exclusive session. The record protects the
-// session even after its summary is gone (R2523).
+// hold records that this socket is the holder (the only permitted publisher) of an exclusive
+// session. The record keeps other publishers out even after the session's summary, which
+// normally names the holder, is gone (R2523).
 func (k *socket) hold(session string) {
 	k.claimed.hasHeld = true
 	if !k.fleet.Holds.Has(session, k.claimant()) {
@@ -197,9 +199,10 @@ func (k *socket) releaseHolds() {
 	}
 }
 
-// passClaims moves the socket's claims to its new grant after a token refresh, if the fleet
-// has owners and the new grant has another name or holder identity. Otherwise the claims would
-// keep the old grant's rights as a session's holder or as a person's adapter (R2526).
+// passClaims moves the socket's claims (its registrations to receive sessions' commands) to its
+// new grant after a token refresh. It does so if the fleet's sessions have owners, and the new
+// grant has another name or publisher identity (Grant.Holder). Otherwise the claims would keep
+// the old grant's rights to exclusive sessions, or to act for a person (R2526).
 func (k *socket) passClaims() {
 	c := k.claimed
 	if c == nil || !k.fleet.HasOwners() {

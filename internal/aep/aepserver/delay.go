@@ -10,7 +10,8 @@ import (
 )
 
 // delayOf returns how long the relay may delay a subscription's routine events in order to
-// batch them (R1022). asked is the value that the subscriber gave, or "". An invalid value
+// batch them (R1022). Urgent events are never delayed; [aep.Event.Urgent] says which those are,
+// and what else they skip. asked is the value that the subscriber gave, or "". An invalid value
 // gets a warning and is never refused, because AEP lets clients send members and parameters
 // that the relay does not know (R1024).
 func (s *Surface) delayOf(g *auth.Grant, asked string) aep.Delay {

@@ -30,8 +30,9 @@ type dispatch struct {
 	waited bool
 }
 
-// onCommand routes a command to the one connection that claims its session
-// (R390 to R394), unless it is denied. msg is the message as received: borrowed.
+// onCommand routes a command to the one connection that claims its session (R390 to R394),
+// unless denied holds a refusal from the admission checks. msg is the message as received, and
+// is valid only during the call.
 func (k *socket) onCommand(ev *aep.Event, msg []byte, denied hub.Denial) {
 	d := &dispatch{k: k, grant: k.grant, ev: ev, client: k.peer.ClientAddr(), Command: control.Command{Session: ev.Session(), Type: ev.Type(), ID: ev.ID()}}
 	if denied.Failed != 0 {

@@ -25,8 +25,10 @@ var noStore = http1.Field{Name: "Cache-Control", Value: "no-store"}
 
 var queryFields = []http1.Field{jsonType, corsField, noStore}
 
-// parseQuery reads the fleet, the filter, the ceiling and the named count, and
-// narrows them to the grant. If it returns false, it has refused the request.
+// parseQuery reads the parameters of a request for a list: the fleet, the filter, the ceiling
+// (the highest level of captured content to return) and the number of results. That number is
+// in the parameter countName, and defaults to count. parseQuery restricts the query to what g
+// may see. If it returns false, it has refused the request.
 func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string, count int) (q listing.Query, ok bool) {
 	if !s.guarded(x) || refuseRepeated(x, "filter", "capture", "session", "fleet", "since", "page") {
 		return q, false
@@ -92,10 +94,11 @@ func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	}
 }
 
-// confirmReader answers GET /sessions?check=1, with which a client checks its token and
-// capture ceiling. It answers on the loop, with an empty list (R3201). The check uses the
-// list's route and format on purpose: a proxy that lowers the ceiling for the list lowers it
-// here too, and an older relay that ignores the parameter still gives a usable answer.
+// confirmReader answers GET /sessions?check=1, with which a client checks its token and capture
+// ceiling (the highest level of captured content that it will get). It answers on the loop,
+// with an empty list (R3201). The check uses the list's route and format on purpose: a proxy
+// that lowers the ceiling for the list lowers it here too, and an older relay that ignores the
+// parameter still gives a usable answer.
 func (s *Surface) confirmReader(x *serve.Exchange, ceiling aep.Ceiling) {
 	body := fmt.Appendf(nil, `{"boot":%q,"sessions":[],"more":true}`, s.Boot())
 	respond(x, 200, queryFields, aep.WithCeiling(body, ceiling))

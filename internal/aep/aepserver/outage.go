@@ -6,7 +6,8 @@ import (
 )
 
 // The reason and detail with which a node disconnects watchers and readers with a cursor when
-// it has been unready for too long, so that they go to another node (R1632).
+// it has been unable to reach the cluster's log for too long, so that they go to another node
+// (R1632).
 const (
 	reasonUnready = "unready"
 	detailUnready = "this node cannot reach its cluster's log"
@@ -20,9 +21,10 @@ func (s *Surface) outage() listing.Outage {
 	return s.cfg.Outage()
 }
 
-// Announce tells clients that an outage has begun, changed or ended. Each watch gets a new
-// snapshot if o.Outdated has changed (R1631). If o.Refuses is set, it disconnects the watchers
-// and the readers with a cursor instead. Any goroutine.
+// Announce tells clients that an outage (a loss of contact with the history) has begun, changed
+// or ended. Each watcher of the session list gets a new snapshot if o.Outdated, the reason why
+// the list may be stale, has changed (R1631). If o.Refuses is set, it instead disconnects the
+// watchers and the readers with a cursor, so that they go to another node. Any goroutine.
 func (s *Surface) Announce(o listing.Outage) {
 	changed := s.watches.SetOutdated(o.Outdated)
 	if !changed && !o.Refuses {

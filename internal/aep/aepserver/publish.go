@@ -44,8 +44,9 @@ func (k *socket) onEvent(msg []byte) {
 		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnavailable, Cause: ev.ID(), HasCause: true, Detail: "the relay is shutting down", Temporary: true})
 		return
 	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes && int(k.unstoredBytes) >= k.s.store.AheadBytes():
-		// A command must not overtake the socket's earlier events, which its answer would
-		// acknowledge (R803). And one socket must not fill the journal's budget alone.
+		// Wait until the socket's earlier events are stored. A command must wait because the
+		// client would take its answer as an acknowledgement of those events (R803). An event
+		// waits so that one socket cannot fill the journal's queue of unstored events alone.
 		k.requestCommit()
 		k.wait(forStored, msg)
 		return

@@ -45,8 +45,10 @@ func (s *Surface) busyAt(now time.Time, h *http1.Head, reason string) *http1.Res
 	return nil
 }
 
-// isEventSource reports whether h asks for a live stream as a browser does. A
-// client with live=0 would mistake an empty stream for an empty replay.
+// isEventSource reports whether h asks for an endless SSE stream, with the headers that a
+// browser's EventSource sends. An overloaded relay answers those requests with an empty stream
+// instead of an error. Requests with live=0 (replay only) are excluded, because the client
+// would conclude that there is nothing to replay.
 func isEventSource(h *http1.Head) bool {
 	live, _ := http1.QueryValue(h.RawQuery, "live")
 	endless := (string(h.Path) == "/stream" && live != "0") ||

@@ -92,8 +92,9 @@ func (k *socket) onRefresh() {
 	})
 }
 
-// renew applies the result of a token check, or returns why it does not.
-// Subscriptions and claims stay, so the new grant must allow the same.
+// renew switches the socket to next, the grant of a refreshed token, or returns why it refuses.
+// err is the error from checking that token. The socket keeps its subscriptions and the
+// sessions whose commands it receives, so the new grant must allow the same as the old one.
 func (k *socket) renew(next *auth.Grant, err error) (code, detail string) {
 	if err == nil {
 		err = k.s.cfg.Auth.Ended(next, k.peer.Now()) // a reload may have come in between

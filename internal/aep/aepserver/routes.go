@@ -48,8 +48,9 @@ type (
 	methods      map[string]routeHandler
 )
 
-// routes is set by init, because its handlers refer to it. It lacks /healthz,
-// which the relay also serves without this surface.
+// routes maps each path to its handlers. It is set by init, because the handlers refer to it,
+// which would be an initialization cycle. It lacks /healthz, which the relay serves even when
+// its AEP endpoints are off.
 var routes map[string]route
 
 func init() {
@@ -207,8 +208,9 @@ func refuseRepeated(x *serve.Exchange, names ...string) bool {
 	return name != ""
 }
 
-// guarded applies the origin guard of a relay without a token. On failure it
-// answers 403 and names the setting to change (R38).
+// guarded reports whether a request passes the origin guard, which protects a relay without a
+// token from requests by foreign web pages. If not, it answers 403 and names the setting to
+// change (R38).
 func (s *Surface) guarded(x *serve.Exchange) bool {
 	err := s.checkGuard(x.Head)
 	if err != nil {

@@ -160,8 +160,10 @@ func (k *socket) OnText(msg []byte) {
 		// meanwhile.
 		k.onPing(msg)
 	case string(typ) == aep.FrameRelease:
-		// A release need not wait for earlier events to be stored: it has no reply that could
-		// acknowledge them, and they made their claims when they were admitted.
+		// A release frame, which gives up the socket's claim on a session, need not wait for
+		// earlier events to be stored. It has no reply that could acknowledge them. And they
+		// cannot renew the claim later, because events claim their session when they are
+		// admitted.
 		k.onRelease()
 	case k.unstoredBytes > 0: // an answer would acknowledge those events (R803)
 		k.requestCommit()

@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	// streamDrainTimeout is how long a stream may take to read what is queued when
-	// the relay shuts down; it leaves room for the end within R464's 5 s.
+	// streamDrainTimeout is how long an SSE client may take to read its queued output when the
+	// relay shuts down. It leaves time to end the stream within the 5 s that R464 allows.
 	streamDrainTimeout = 3 * time.Second
 
 	// An EventSource waits a random time between these before it reconnects (R274).
@@ -381,8 +381,9 @@ func (st *eventStream) subscribe(req streamRequest, wire int) {
 // together.
 func retryMillis() int { return retryMinMillis + rand.IntN(retryMaxMillis-retryMinMillis+1) }
 
-// appendNotice appends a named event if the stream asked for notices. It has no
-// id, so that it leaves the browser's resume position alone.
+// appendNotice appends a notice (a named SSE event from the relay itself) if the client has
+// asked for notices. A notice has no id, so that it does not change the browser's
+// Last-Event-ID.
 func (st *eventStream) appendNotice(dst []byte, name string, data []byte) []byte {
 	if !st.notices {
 		return dst

@@ -21,8 +21,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
-// Config is what the surface needs to know. All fields are required, except
-// that a nil Guard lets every origin pass, and Outage may be nil.
+// Config configures a Surface, the relay's AEP server. All fields are required, except that a
+// nil Guard lets every origin pass, Outage and FinishErasures may be nil, and a WatchTick of 0
+// means the default.
 type Config struct {
 	hub.Config
 	Guard  *auth.Guard

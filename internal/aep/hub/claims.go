@@ -33,9 +33,10 @@ type Claimant struct {
 		PostCommand(frame []byte, done func(sent bool))
 	}
 
-	// Grant is read under the lock of one of the socket's claims, and written only while the
-	// socket has no claim. It may be older than the socket's token, because refreshing a token
-	// cannot change the filter or the person.
+	// Grant is the socket's access rights. It is read under the lock of one of the socket's
+	// claims (its registrations to receive a session's commands), and written only while the
+	// socket has no claim. It may come from an earlier token than the socket's current one.
+	// That is safe, because refreshing a token cannot change the grant's filter or person.
 	Grant *auth.Grant
 
 	// Atomic: a probe is on its way to the loop, or unanswered.
@@ -75,8 +76,9 @@ func (c *Claims) Add(session string, k *Claimant) int {
 	return len(sh.sessions[session])
 }
 
-// startProbes sets Probing on the claimants of a session that are not being probed yet, and
-// returns them. It skips the claimant except.
+// startProbes picks the sockets to ping in order to see whether they are still alive. Among the
+// first maxProbes sockets that claim the session, it sets Probing on those that are not being
+// probed yet, and returns them. It skips the claimant except.
 func (c *Claims) startProbes(session string, except *Claimant) (started []*Claimant) {
 	sh := c.shard(session)
 	sh.mu.Lock()

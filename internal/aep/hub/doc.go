@@ -8,6 +8,17 @@
 // what an event says about who sent it. And each event changes several structures at once,
 // which concurrent readers must find consistent.
 //
+// # Terms
+//
+//   - The history is the durable record of events, on disk or in NATS. The journal writes
+//     batches to it and reads them back. "The log" alone is the engine's ring buffer in memory,
+//     and the live window is the range of entries that it still has.
+//   - A position (stream.Pos) numbers an entry of that log, in this process only. A cursor
+//     (history.Cursor) names a point in the history, from which a client can resume. A place
+//     (summary.Place) is the part of a cursor that orders events: a batch and an index in it.
+//   - The holder of an exclusive session is its only permitted publisher. The holder of an
+//     account in a memory budget (share.Budget) is unrelated: it is the fleet that is charged.
+//
 // # How it works
 //
 //	Hub --+-- the engine's log, which all fleets share

@@ -46,9 +46,10 @@ type stateBound struct {
 	fullBytes int64 // the size at which the hold began; owned by FitMemory
 }
 
-// update sets the stage from the current size, and reports whether the fleet is over its
-// limit. most is both that limit and the size of the extra margin. It is 0 while the relay has
-// enough memory.
+// update decides from the state's current size in bytes which kinds of events must wait, and
+// reports whether the fleet is over its limit. most is both that limit and the size of the
+// extra margin that the fleet may use beyond it before all growth stops. most is 0, for no
+// limit, while the relay has enough memory.
 func (b *stateBound) update(bytes, most int64) (held bool) {
 	if most == 0 || bytes <= most {
 		b.stage.Store(holdNothing)
@@ -82,8 +83,9 @@ func (b *stateBound) holds(events []*aep.Event, urgent bool, adds, mayAdd func(*
 }
 
 // checkState tells a publisher to wait if its events would add to state that has reached its
-// memory limit. The events count as urgent if a question or a command would have to wait with
-// them. On a socket that is always possible, because later messages wait too.
+// memory limit. Urgent events are blocked last. The events count as urgent if delaying them
+// could also delay an agent's question or a command. On a socket that is always possible,
+// because later messages wait too.
 func (f *Fleet) checkState(events []*aep.Event, onSocket bool) Denial {
 	most := f.maxGrowthBytes.Load()
 	if most == 0 {

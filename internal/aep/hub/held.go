@@ -40,9 +40,10 @@ func (h Held) pauseMillis() int64 {
 	return 500
 }
 
-// heldCounts records for each resource how often a fleet was held (times), when that last
-// happened (millis), and when the current period of being held began (runMillis). Both times
-// are in Unix milliseconds.
+// heldCounts records, for each resource that fleets share, how often a fleet was held: made to
+// wait, trimmed or refused for using most of it (times). It also records when that last
+// happened (millis), and when the current series of such incidents began (runMillis). Both are
+// in Unix milliseconds.
 type heldCounts [heldKinds]struct{ times, millis, runMillis atomic.Int64 }
 
 // NoteHeld counts one wait, trim or refusal of the fleet. Any goroutine.

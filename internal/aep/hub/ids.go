@@ -37,8 +37,9 @@ type ReportedIDs struct {
 	clocks map[uint64]uint64
 	clock  uint64              // the number of additions
 	runs   map[uint64][]uint64 // the added keys, by run: clock / runIDs
-	// trimmed is the value of clock up to which trimTo has dropped the keys. It may be in the
-	// middle of a run.
+	// trimmed is how many of the keys ever added lie before the point up to which trimTo has
+	// dropped them. Keys are grouped in runs of runIDs, and this point may be in the middle of
+	// a run.
 	trimmed uint64
 	// unsaved has the runs that have changed since they were saved; nil without checkpoints.
 	unsaved map[uint64]struct{}
@@ -97,8 +98,8 @@ func (t *ReportedIDs) bytes() (n int64) {
 	return n
 }
 
-// trimTo forgets the oldest ids until the rest take at most that many bytes. It does not
-// change the clock, which so stays equal to that of the other nodes.
+// trimTo forgets the oldest ids until the rest take at most that many bytes. It leaves t.clock,
+// the count of keys ever added, unchanged, so that all nodes keep the same count.
 func (t *ReportedIDs) trimTo(bytes int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -175,8 +176,9 @@ func (t *ReportedIDs) Clock() uint64 {
 	return t.clock
 }
 
-// Cut begins a checkpoint. It returns the numbers of the runs that need saving, or of all runs
-// if whole is set. From then on, the table tracks which runs change.
+// Cut begins a checkpoint of the remembered ids, which are saved in numbered runs of runIDs
+// keys. It returns the numbers of the runs that have changed since they were saved, or of all
+// runs if whole is set. From then on, t tracks which runs change.
 func (t *ReportedIDs) Cut(whole bool) []uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -189,8 +191,8 @@ func (t *ReportedIDs) Cut(whole bool) []uint64 {
 	return slices.Collect(maps.Keys(t.unsaved))
 }
 
-// Item returns a run as an item of a checkpoint. The caller sets the item's key. Data is nil
-// if the run has been dropped.
+// Item encodes one run (a numbered group of runIDs keys) of the remembered ids for a
+// checkpoint. The caller sets the item's key. Data is nil if the run has been dropped.
 func (t *ReportedIDs) Item(run uint64) (it history.Item) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -65,10 +65,10 @@ func (f *Fleet) ownerRefusal(g *auth.Grant, ev *aep.Event) string {
 }
 
 // Stamp returns the event as the fleet stores it. In a fleet with owners, the relay writes the
-// session's owner and holder into the event, and removes any that the publisher wrote (R1711,
-// R2520). It may overwrite sc's state. It must be called after admission, when the owner is
-// settled. An additional earlier call is only an optimization, which leaves the later one less
-// to do.
+// session's owner (a person) and holder (its exclusive publisher, if any) into the event, and
+// removes any that the publisher wrote (R1711, R2520). Stamp may overwrite sc's state. It must
+// be called after admission, when the owner is settled. An additional earlier call is only an
+// optimization, which leaves the later one less to do.
 func (f *Fleet) Stamp(sc *aep.Scanner, g *auth.Grant, ev *aep.Event) *aep.Event {
 	events := [...]*aep.Event{ev}
 	f.StampAll(sc, g, events[:])
@@ -110,14 +110,16 @@ func ownerFor(g *auth.Grant, t summary.Ownership) string {
 	return t.Owner
 }
 
-// EachClaimOn calls visit for each valid claim on a session (see claimCounts), until visit
-// returns false. visit runs under the claims' lock, so it must not call methods of f.Claims.
+// EachClaimOn calls visit for each socket that has claimed a session and is entitled to receive
+// its commands (see claimCounts), until visit returns false. visit runs under the claims' lock,
+// so it must not call methods of f.Claims.
 func (f *Fleet) EachClaimOn(session string, visit func(*Claimant) bool) {
 	f.EachClaimUnder(f.OwnershipOf(session), session, visit)
 }
 
-// EachClaimUnder is EachClaimOn for a caller that has already looked up the session's
-// ownership, and needs the claims to be judged by that same value.
+// EachClaimUnder calls visit for each socket that is entitled to receive a session's commands,
+// like EachClaimOn. It is for a caller that has already looked up the session's ownership t,
+// and needs the sockets to be judged by that same value.
 func (f *Fleet) EachClaimUnder(t summary.Ownership, session string, visit func(*Claimant) bool) {
 	f.Claims.EachOf(session, func(k *Claimant) bool { return !f.claimCounts(k, session, t) || visit(k) })
 }
@@ -128,11 +130,11 @@ func (f *Fleet) claimCounts(k *Claimant, session string, t summary.Ownership) bo
 	return actsFor(k.Grant, t) && !f.hasLostHold(k, session, t)
 }
 
-// OwnerBehind returns the person on whose behalf a sender must be allowed to answer in order
-// to send a command to k, or "". That is normally the session's owner. But a deletion, a
-// restore or a restart can make the relay forget the owner while that person's agent is still
-// waiting for an answer. The person behind the claimant's grant then counts as the owner
-// (R2525). The caller holds the claim's lock.
+// OwnerBehind returns the person for whom the agent on socket k works, or "". Only a sender who
+// may answer for that person may send k a command. The person is normally the session's owner.
+// But a deletion, a restore or a restart can make the relay forget the owner while that
+// person's agent is still waiting for an answer. The person behind the claimant's grant then
+// counts as the owner (R2525). The caller holds the claim's lock.
 func (f *Fleet) OwnerBehind(k *Claimant, t summary.Ownership) string {
 	precedesSetting := t.Exists && t.Stamp == history.Unstamped
 	if t.Owner != "" || precedesSetting || !f.HasOwners() {

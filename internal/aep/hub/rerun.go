@@ -20,9 +20,9 @@ const (
 )
 
 // checkRerun detects a publisher that runs an ended session again, and restarts seq without
-// raising the epoch. It counts and logs such an event (R2403). The caller has just buffered e
-// with the outcome o, and has found that e's sequence is not after the session's final event.
-// That final event was stored at endedMillis or earlier.
+// raising the epoch. It counts and logs such an event (R2403). The caller has just added e to
+// its session's buffer, with the result o, and has found that e's sequence is not after the
+// session's final event. That final event was stored at endedMillis or earlier.
 func (h *Hub) checkRerun(f *Fleet, e *stream.Entry, o session.Outcome, endedMillis int64) {
 	if !f.isRerun(e, o, endedMillis) {
 		return

@@ -133,9 +133,10 @@ func listFleets(names []string) string {
 	return strings.Join(names, ",")
 }
 
-// LastUnlistedLoss returns the latest log position at which the buffers may have lost an event
-// without leaving a gap that a session.Merge would report, or 0. That happens when a whole
-// session is forgotten, or an event is left out because it reuses an id.
+// LastUnlistedLoss returns the latest log position at which the session buffers may have lost
+// an event without a trace, or 0. A replay (session.Merge) reports ordinary losses as gaps, but
+// it cannot see that a whole session was forgotten, or that an event was left out because it
+// reuses an id.
 func (f *Fleet) LastUnlistedLoss() stream.Pos {
 	return max(f.Buffers.Forgotten(), stream.Pos(f.conflictAt.Load()))
 }

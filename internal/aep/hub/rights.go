@@ -56,9 +56,10 @@ func (f *Fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
 	return foreign
 }
 
-// claimWithin reports whether a grant with this filter covers k's claim on a session that has
-// no buffered events. It does if k's own grant has the same filter, or if the filter matches
-// the session's name and k's agent. The caller holds the claim's lock.
+// claimWithin reports whether a grant that is limited by filter may reach socket k, which
+// receives the commands of a session that has no buffered events to test the filter on. It may
+// if k's own grant has the same filter, or if the filter matches the session's name and k's
+// agent. The caller holds the claim's lock.
 func (k *Claimant) claimWithin(filter *aep.Filter, session string) bool {
 	own := k.Grant.Filter
 	return (own != nil && own.Canonical() == filter.Canonical()) || filter.MatchClaim(session, k.Hello.Agent)
@@ -92,9 +93,10 @@ func (k *Claimant) ReachableBy(filter *aep.Filter, session string, first *aep.Ev
 	return (filter == nil || filter.MatchOwner(first)) && (own == nil || own.MatchOwner(first))
 }
 
-// Reaches is like [Claimant.ReachableBy], but also works for a session whose buffer has been
-// evicted (R3200). It then uses the attributes that the summary lists as common to all the
-// session's events, since the first event had those too.
+// Reaches reports whether a command from a grant with this filter may be routed to socket k.
+// Unlike [Claimant.ReachableBy], it also works for a session whose buffer has been evicted
+// (R3200). It then uses the attributes that the summary lists as common to all the session's
+// events, since the first event, which decides access, had those too.
 func (f *Fleet) Reaches(filter *aep.Filter, k *Claimant, session string, first *aep.Event) bool {
 	if reachable := k.ReachableBy(filter, session, first); reachable || first != nil {
 		return reachable
@@ -104,8 +106,9 @@ func (f *Fleet) Reaches(filter *aep.Filter, k *Claimant, session string, first *
 	return known && covers(filter) && covers(k.Grant.Filter)
 }
 
-// visibleTo reports whether lists show k's claim under a grant's filter, which
-// may be nil (R648). The caller holds the claim's lock.
+// visibleTo reports whether a client whose grant has this filter may see in lists that socket k
+// claims the session, that is, receives its commands (R648). filter may be nil. The caller
+// holds the claim's lock.
 func (k *Claimant) visibleTo(filter *aep.Filter, f *Fleet, session string) bool {
 	if !f.claimCounts(k, session, f.OwnershipOf(session)) {
 		return false
@@ -117,8 +120,9 @@ func (k *Claimant) visibleTo(filter *aep.Filter, f *Fleet, session string) bool 
 	return f.Reaches(filter, k, session, first) && (!filter.TestsKind() || (first != nil && filter.Match(first)))
 }
 
-// EachClaim calls visit for every claim that g may see, until it returns false.
-// visit must not use the claims. Any goroutine.
+// EachClaim calls visit for every claim (a socket's registration to receive a session's
+// commands) that g may see, until visit returns false. visit runs under the claims' lock, so it
+// must not call methods of a fleet's Claims. Any goroutine.
 func (h *Hub) EachClaim(g *auth.Grant, visit func(session string, k *Claimant) bool) {
 	for _, f := range h.FleetsOf(g) {
 		if !f.Claims.Each(func(session string, k *Claimant) bool {

@@ -9,10 +9,10 @@ import (
 // fleetBytes estimates a fleet that holds nothing. Most of it is its buffers' shards.
 const fleetBytes = 32 << 10
 
-// besideState scales a memory budget down when state that cannot be dropped takes up memory.
-// It uses the same proportion by which that state shrinks the session buffers, but leaves at
-// least a quarter (R3028). Shrinking only the buffers would not free enough, because the
-// in-memory log still refers to their events.
+// besideState scales a memory budget down when state that cannot be dropped, such as usage
+// totals, takes up memory. It uses the same proportion by which that state shrinks the session
+// buffers, but leaves at least a quarter (R3028). Shrinking only the buffers would not free
+// enough, because the in-memory log still refers to their events.
 func (h *Hub) besideState(budget int64) int64 {
 	left := float64(h.Memory.BuffersBeside(h.stateBytes)) / float64(h.Memory.Buffers)
 	return max(int64(float64(budget)*left), budget/4)
@@ -50,9 +50,9 @@ func (h *Hub) trimSummaries() (fleets []*Fleet, excess []int64) {
 	return fleets, excess
 }
 
-// holdLargest limits the state that cannot be dropped to free memory: the usage totals with
-// their per-session receipts, and the bytes of each fleet's summaries that are given in
-// summaries. It decides which fleets may not add to that state any more (R3022).
+// holdLargest decides which fleets may no longer add to the state that the relay cannot drop
+// when memory is short (R3022). That state is the usage totals, the records of what was counted
+// for each session, and some session summaries: summaries[i] bytes of them for fleets[i].
 //
 // An equal share for each fleet would not bound the sum, because this memory is never taken
 // back: the first fleet would keep all the room, the second would add half as much, and so on.
@@ -66,8 +66,9 @@ func (h *Hub) holdLargest(fleets []*Fleet, summaries []int64) {
 	}
 	count := int64(len(fleets))
 	room := h.Memory.State()
-	// Count the fleets' fixed overhead as at most half of the room. Refusing events does not
-	// reduce the number of fleets, so that overhead alone must not block them all.
+	// Count the fleets' fixed overhead as at most half of room, the memory allowed for state
+	// that cannot be dropped. Refusing events does not reduce the number of fleets, so that
+	// overhead alone must not block them all.
 	h.stateBytes = min(count*fleetBytes, room/2) + sumOf(totals) + sumOf(summaries)
 	reserve := h.Memory.Budget / 4
 	var most int64

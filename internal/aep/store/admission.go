@@ -173,10 +173,11 @@ func (s *Store) slowestReached() stream.Pos {
 	return slowest
 }
 
-// passedLocked returns the log position before which events no longer count against a window.
-// Every loop has matched those events, and no loop matched them while it was behind with its
-// urgent writes (R2711). For a noisy fleet, the loops must also have written the fleet's
-// batches that are due.
+// passedLocked returns the log position before which events no longer count against a fleet's
+// admission window (its limit on events in progress). Every loop must have matched those events
+// against its subscriptions. A loop that is behind with its urgent writes counts only as far as
+// it had got when it fell behind (R2711). For a noisy fleet, one that publishes far more than
+// the others, the loops must also have written the fleet's deliveries that are due.
 func (s *Store) passedLocked(g *admissionWindow) stream.Pos {
 	passed := s.slowestReached()
 	for _, w := range s.workers {
@@ -231,8 +232,9 @@ func (s *Store) releaseHeld() {
 }
 
 // submitReleased passes a submission that has waited for its window to the backend. If it came
-// from a socket, the socket then handles its buffered input at once. Those further events may
-// use the extra room that was reserved for this sender (see senderTurn).
+// from a socket, the socket then handles its buffered input at once. Those further events need
+// not queue again while they fit into the extra room that the fleet's admission window has
+// reserved for this sender (see senderTurn).
 func (s *Store) submitReleased(h *heldSubmission) {
 	progress := s.backend.Submit(h.Submission)
 	h.Fleet.EndOpening(h.opened)
@@ -257,8 +259,9 @@ func (s *Store) endTurn(h *heldSubmission) {
 	}
 }
 
-// tickAdmission does the work of each second: it checks for a stalled commit, resets the
-// senders' counts, ages the fleets' recent events, and resumes submissions that can go on.
+// tickAdmission runs once a second. It checks for a stalled commit, resets the count of events
+// from each sender, and halves each fleet's count of recent events, by which unusually busy
+// fleets are detected. It then resumes the waiting submissions for which there is room.
 func (s *Store) tickAdmission() {
 	s.admission.tick.Add(1)
 	s.admission.stalled.Store(s.stalledFor() >= stallLimit)

@@ -30,8 +30,9 @@ type bottleneckMeter struct {
 	latest           Bottleneck
 }
 
-// noteCommit records one commit. c.Work must already include the time spent waiting for the
-// loops. holds says whether any fleet is waiting for its admission window.
+// noteCommit records one commit to the history, for the estimate of what limits throughput.
+// c.Work must already include the time that publishers spent waiting for the event loops. holds
+// says whether any fleet is waiting because it has too many events in progress.
 func (m *bottleneckMeter) noteCommit(c history.CommitReport, holds bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -10,6 +10,17 @@
 // agent's question to a person. With a history, the durable log on disk or in NATS, an event
 // must also be stored before anybody sees it, and all nodes must apply events in one order.
 //
+// # Terms
+//
+//   - The history is the durable record of events, on disk or in NATS. The journal writes
+//     batches to it and reads them back. "The log" alone is the engine's ring buffer in memory,
+//     and the live window is the range of entries that it still has.
+//   - A position (stream.Pos) numbers an entry of that log, in this process only. A cursor
+//     (history.Cursor) names a point in the history, from which a client can resume. A place
+//     (summary.Place) is the part of a cursor that orders events: a batch and an index in it.
+//   - The holder of an exclusive session is its only permitted publisher. The holder of an
+//     account in a memory budget (share.Budget) is unrelated: it is the fleet that is charged.
+//
 // # How it works
 //
 // Package aepserver validates an event, checks it with hub.Admit, and calls [Store.Submit]. A
@@ -54,8 +65,8 @@
 //
 // # Resuming from a cursor
 //
-// A cursor names a position in the history, which the code also calls a place. A subscription
-// that starts at a cursor has a [Reader]. It supplies older events until it reaches the live
+// A subscription that starts at a cursor has a [Reader]. (In names such as SendPlace, "place"
+// means the reader's whole cursor.) The Reader supplies older events until it reaches the live
 // window: from the history, in background jobs (past_journal.go), or else from the session
 // buffers (past_memory.go). Lists of sessions read through the backend too (queries.go).
 //

@@ -10,9 +10,11 @@ import (
 )
 
 // A fleet is noisy if its count of recent events is at least noisyEvents, and at least
-// noisyFactor times the average of the other fleets that publish (R1804). The minimum exempts
-// a small burst, which cannot delay others much. The factor exempts fleets that are about
-// equally busy.
+// noisyFactor times the average of the other fleets that publish (R1804). The minimum exempts a
+// small burst, which cannot delay others much. The factor exempts fleets that are about equally
+// busy. Submit judges a fleet only when its events in progress, including the new ones, exceed
+// half the minimum admission window (minWindow/2), so a fleet that stays at or below that never
+// becomes noisy.
 const (
 	noisyEvents = 2 * minWindow
 	noisyFactor = 4

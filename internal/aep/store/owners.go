@@ -28,9 +28,9 @@ func OwnersToLoad(f *hub.Fleet, events ...*aep.Event) (names []string) {
 	return slices.Compact(names)
 }
 
-// LoadOwners reads the owners of the named sessions from the catalog, in the background and
-// taking turns with other fleets' reads. It does not block. It calls done on another
-// goroutine, never directly.
+// LoadOwners reads the owners of the named sessions from the catalog (the session summaries on
+// disk), in the background and taking turns with other fleets' reads. It does not block. It
+// calls done on another goroutine, never directly.
 func (s *Store) LoadOwners(f *hub.Fleet, names []string, done func(error)) {
 	var step func()
 	next := func() {

@@ -71,8 +71,9 @@ func (p *memoryPast) more(r *Reader) {
 	r.checked = true
 }
 
-// checkUnlisted sends a gap notice if the buffers have lost events after the reader's cursor
-// in a way that the merge cannot see, such as by forgetting a whole session.
+// checkUnlisted sends the reader a gap notice if the session buffers may have lost events after
+// its cursor without a trace, for example by forgetting a whole session. Replaying the buffers
+// would not reveal that loss.
 func (p *memoryPast) checkUnlisted(r *Reader) {
 	if slices.ContainsFunc(p.fleets, func(f *hub.Fleet) bool {
 		return uint64(f.LastUnlistedLoss()) > r.at.Batch

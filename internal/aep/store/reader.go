@@ -39,8 +39,9 @@ type Reader struct {
 
 	// Atomic.
 	closed atomic.Bool // its jobs need not run
-	// readMillis is the storage time of the event that the jobs of an unfinished page have
-	// reached, or 0. It shows progress before the page is sent.
+	// readMillis is how far the background reads of the history have got: the storage time of
+	// the event that they have reached, or 0. It shows the reader's progress while its next
+	// page of events is still being filled.
 	readMillis atomic.Int64
 }
 

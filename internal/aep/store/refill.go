@@ -30,9 +30,9 @@ type refilling struct {
 	// forgotten has, for each fleet, the latest write to any session of which no event is
 	// restored.
 	forgotten map[*hub.Fleet]summary.Place
-	// evicted has the last events of the sessions that the buffers had evicted, which get only
-	// that event back. Under memory pressure, the buffers may keep these sessions and evict
-	// others.
+	// evicted has the last event of each session that had been evicted from the buffers.
+	// Recovery restores only that one event of such a session. Under memory pressure, the
+	// buffers may keep these sessions and evict others.
 	evicted []refilled
 }
 
@@ -100,8 +100,9 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 	forgotten, _ := f.Summaries.Each(new(aep.Filter), false, func(w summary.LastWrite) { writes = append(writes, w) })
 	slices.SortFunc(writes, func(a, b summary.LastWrite) int { return b.At.Compare(a.At) })
 	bounds := f.Buffers.Config()
-	// A session whose last write is after upTo may not have existed at upTo, and so may not
-	// have evicted another. Allow one more session for each of them.
+	// The buffers are restored as they were at batch upTo of the history. A session that was
+	// last written after that batch may not have existed then, and so may not have evicted an
+	// older session. So restore one more session for each such session.
 	held := bounds.Sessions + sort.Search(len(writes), func(i int) bool { return writes[i].At.Batch <= upTo })
 	most := held + derived.RememberedSessions*bounds.Sessions
 	if len(writes) > most || f.Summaries.HasCataloged() || forgotten > 0 {

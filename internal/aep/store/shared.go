@@ -65,9 +65,9 @@ func (w *Worker) millis() uint32 {
 	return uint32(w.Loop().Now().Sub(w.Loop().Began()).Milliseconds())
 }
 
-// IsLowLatency reports whether a subscriber's delivery delay is too short for group commit.
-// The delay must cover the wait for other events, and as much time again for the commit
-// itself.
+// IsLowLatency reports whether a subscriber's delivery delay (how long the relay may hold its
+// events back) is too short to hide group commit. The delay must cover an event's wait for
+// others to share its commit, and as much time again for the commit itself.
 func IsLowLatency(delay time.Duration) bool { return delay < 2*history.SharedWait }
 
 // NoteLowLatency records whether a connection has a subscription for which [IsLowLatency] is

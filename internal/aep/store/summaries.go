@@ -39,8 +39,8 @@ func (s *Store) ReadCatalog(turn string, q derived.CatalogQuery) (derived.Catalo
 }
 
 // FindCataloged calls done with the fleets whose catalog on disk has a summary of the session.
-// The search is background work of the fleet named turn. If FindCataloged returns an error,
-// done is not called.
+// The search runs in the background, where fleets take turns, and the parameter turn names the
+// fleet whose turn it uses. If FindCataloged returns an error, done is not called.
 func (s *Store) FindCataloged(turn string, fleets []*hub.Fleet, session string, done func([]*hub.Fleet)) error {
 	return s.inBackground(turn, func() {
 		var found []*hub.Fleet

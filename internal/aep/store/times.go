@@ -62,8 +62,9 @@ func (t *times) at(millis int64) stream.Pos {
 	return max(t.next, 1)
 }
 
-// of returns when the entry at p was stored, in Unix milliseconds. For one that is newer
-// than the last mark, it returns the time of that call of markTime.
+// of returns when the log entry at p was stored, in Unix milliseconds. It uses the samples of
+// time and log position that markTime records. For an entry that is newer than the last sample,
+// it returns the time of the last call of markTime.
 func (t *times) of(p stream.Pos) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -61,8 +61,9 @@ type admissionWindow struct {
 	senders   map[any]*sender // of this second, while the window was busy
 }
 
-// storedEvents is the load of events that are in the log. It leaves the window once every loop
-// has reached the position before.
+// storedEvents records how much of a fleet's admission window (its limit on events in progress)
+// is taken by some events that are already in the in-memory log. That room is freed once every
+// loop has read the log up to the position in the field before.
 type storedEvents struct {
 	before stream.Pos
 	load   load
@@ -87,8 +88,9 @@ type heldSubmission struct {
 	extra  int      // room reserved for the sender's next events when it is released
 }
 
-// senderTurn is the room in an admission window that is reserved for a sender which has just
-// been released, while its buffered input is handled. Owned by its loop.
+// senderTurn is room in an admission window (a fleet's limit on events in progress) that is
+// reserved for a sender whose wait has just ended. The events in the sender's buffered input
+// use it instead of queuing again. Owned by its loop.
 type senderTurn struct {
 	window *admissionWindow
 	sender any
@@ -193,8 +195,9 @@ func (g *admissionWindow) releaseLocked(all bool) (released []*heldSubmission) {
 	return released
 }
 
-// endTurnLocked subtracts from the load the reserved room that the sender has left unused. The
-// used part counts against the sender when senders next take turns.
+// endTurnLocked frees what is left of the room that the admission window had reserved for h's
+// sender when its wait ended. The part that the sender has used is charged to it in the fair
+// queue of waiting senders.
 func (g *admissionWindow) endTurnLocked(h *heldSubmission, left int) {
 	g.load[inWindow] -= left
 	from := g.senderLocked(h.Sender)
