@@ -107,7 +107,7 @@ func TestRowHasTheSameMembersEverywhere(t *testing.T) {
 	schemas := load(t, fixture.Start(t, nil)).Components.Schemas
 	same("the schema Session", schemaMembers(schemas["Session"]), listed)
 	same("the schema Row", schemaMembers(schemas["Row"]), frame)
-	same("the typedef Row in wire.mjs", typedefMembers(t), append(watched, "twin")) // which the page sets
+	same("the typedef Row in wire.mjs", typedefMembers(t), append(watched, "otelSession")) // which the page sets
 }
 
 func without(members []string, names ...string) []string {
