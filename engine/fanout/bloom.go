@@ -15,8 +15,9 @@ type bloom struct {
 const (
 	bloomKeys  = 4  // capacity of one word
 	bloomWords = 16 // minimum size
-	// bloomMaxKeys bounds a rebuild to about a millisecond. A Bloom filter with more keys rules
-	// out none. That costs little, because the router has usually narrowed an event's keys to
+	// bloomMaxKeys bounds a rebuild of the Bloom filter to about a millisecond. With more keys
+	// than this, the filter answers "maybe" to every lookup. That costs little, because the
+	// router (which decides what loops an event wakes) has usually narrowed an event's keys to
 	// those that some loop has indexed.
 	bloomMaxKeys = 1 << 15
 )

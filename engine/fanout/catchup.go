@@ -158,10 +158,11 @@ func (cu *catchUp) hasReady() bool {
 	return len(cu.ready[distanceNear].accounts)+len(cu.ready[distanceUnknown].accounts)+len(cu.ready[distanceFar].accounts) > 0
 }
 
-// feedReady gives a turn to catch up to each member that can write and is at distance d (a
-// class of how much is left to read). An account's members are served until the deadline, and
-// the next call starts with the next account. So accounts get equal time, however costly their
-// members are. It returns false if the deadline came first.
+// feedReady lets the members that are catching up, and whose sockets have room, read on. It
+// serves only those at distance d (a class of how much is left to read). An account's members
+// are served until the deadline, and the next call starts with the next account. So accounts
+// get equal time, however costly their members are. It returns false if the deadline came
+// first.
 func (cu *catchUp) feedReady(d distance, deadline time.Time) bool {
 	q := &cu.ready[d]
 	for range q.turns.len() {

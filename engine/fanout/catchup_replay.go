@@ -104,10 +104,10 @@ func (t *task) add(f From, before stream.Pos) {
 	}
 }
 
-// feed lets a member catch up until its socket is full, it goes live, it must wait for the
-// matcher, or the deadline passes. d is the queue that it was taken from; members are queued by
-// how much they have left to read. If it proves to have more left than d stands for, it is
-// requeued at once.
+// feed lets a member catch up until its socket is full, it goes live, it must wait for the loop
+// to match entries that it has already read, or the deadline passes. d is the queue that it was
+// taken from; members are queued by how much they have left to read. If it proves to have more
+// left than d stands for, it is requeued at once.
 func (m *Member) feed(d distance, deadline time.Time) {
 	for m.state == stateCatchUp && !m.behind() && !m.out.dead {
 		if !m.feedStep() {
@@ -126,15 +126,15 @@ func (m *Member) feed(d distance, deadline time.Time) {
 	}
 }
 
-// feedStep does one step and reports whether another may follow. The order is:
-// live entries from before a reply, the reply, the replay that it announces,
-// later live entries. During a replay, pending replies are sent between
-// windows, and a subscription whose end they acknowledge ends immediately.
+// feedStep does one step of catching up, and reports whether another may follow. The order is:
+// live entries from before a reply, the reply, the replay that it announces, later live
+// entries. During a replay, pending replies are sent between its batches, and a subscription
+// whose end they acknowledge ends immediately.
 //
-// A member that catches up reads the log by itself, with its own cursor. It can join a
-// group only when that cursor equals the set's, because from then on it gets what the set
-// matches. Joining behind the set would skip entries, and joining ahead of it would repeat
-// them.
+// A member that catches up reads the log by itself, with its own cursor. It can join a group
+// only when that cursor equals the position up to which the loop has matched, because from then
+// on it gets what the loop matches. Joining behind that position would skip entries, and
+// joining ahead of it would repeat them.
 func (m *Member) feedStep() (more bool) {
 	m.removeEnded(m.cursor)
 	switch edge := m.set.matcher.cursor; {
@@ -378,7 +378,7 @@ func (m *Member) replaySession(t *task, b *Batch) int {
 }
 
 // reportGap appends a gap frame, which tells the client that events it asked for are no longer
-// held, if the session replay r needs one. It returns the work done, counted in entries. A
+// buffered, if the session replay r needs one. It returns the work done, counted in entries. A
 // session that the reader may not see is answered like an unknown one (R169, R623).
 func (m *Member) reportGap(t *task, b *Batch, r *resume) int {
 	if !r.exhausted && r.after.Seq < 0 {

@@ -2,8 +2,9 @@ package fanout
 
 import "time"
 
-// skipShare starts a round of skipUnmatched each time the log advances by an eighth of its
-// capacity. So each member gets several turns before the log could overtake it.
+// skipShare starts a round of skipUnmatched, which moves members that are catching up past
+// entries that they do not select, each time the log advances by an eighth of its capacity. So
+// each member is visited several times before the log could discard the entry at its cursor.
 const skipShare = 8
 
 // planSkipping begins a round of skipUnmatched if the log has advanced far enough and the last

@@ -2,16 +2,15 @@ package fanout
 
 // Encoder compresses frames for one wire format. Loop only.
 type Encoder interface {
-	// Compress appends a run of whole frames to dst as one unit, which refers to
-	// nothing before it. ends[i] is the end of frame i in frames; Compress replaces
-	// it with the frame's end in the result. The peer must tolerate uncompressed
-	// frames between them.
+	// Compress appends a run of whole frames to dst as one unit, which refers to nothing before
+	// it. ends[i] is the end of frame i in frames; Compress replaces it with the frame's end in
+	// the result. The peer must tolerate uncompressed frames between the frames of a unit.
 	Compress(dst, frames []byte, ends []uint32) []byte
 }
 
-// StreamEncoder is an Encoder for a format that covers every byte of the
-// connection, such as gzip. Nothing is ever sent inside one of its units, so
-// Compress may ignore ends.
+// StreamEncoder is an Encoder for a format that covers every byte of the connection, such as
+// gzip. Nothing is ever sent inside one of its units (runs of frames that are compressed
+// together), so Compress may ignore ends.
 type StreamEncoder interface {
 	Encoder
 	// Store appends text to dst as one unit, without compressing it.
@@ -66,9 +65,9 @@ type streamSink struct {
 	Sink
 	enc StreamEncoder
 	sum Sum // of the units that are completely written
-	// skip counts the bytes that were already queued when the stream began, and are still
-	// unsent. They are left out of sum, because they may belong to an earlier stream on this
-	// connection.
+	// skip counts the bytes that were already queued when the compressed stream began, and are
+	// still unsent. They are left out of its checksum (sum), because they may belong to an
+	// earlier stream on this connection.
 	skip int64
 }
 
@@ -106,9 +105,9 @@ func (o *Output) appendText(b *Batch, frame []byte) {
 // EncodesStream reports whether the output has a StreamEncoder.
 func (o *Output) EncodesStream() bool { return o.streams }
 
-// EndCoding makes the output send frames unchanged again. Its member must deliver nothing
-// more. With a StreamEncoder it returns the checksum and size of all the text, written or
-// still unsent, for the stream's trailer.
+// EndCoding makes the output stop compressing frames. The member that writes to this output
+// must deliver no further events. With a StreamEncoder it returns the checksum and size of all
+// the text, written or still unsent, for the stream's trailer.
 func (o *Output) EndCoding() (crc, size uint32) {
 	o.coding = 0
 	if !o.streams {

@@ -37,9 +37,9 @@ func (z *compressor) register(c Coding) uint16 {
 	return uint16(i + 1)
 }
 
-// unit is a run of a batch's frames that was encoded together. A peer can start
-// at any unit, but never inside one. With a StreamEncoder all its frames end
-// where the unit ends, so an Output treats them as one.
+// unit is a run of a batch's frames that was encoded together. A peer can start decoding at any
+// unit, but never inside one. With a StreamEncoder all its frames end where the unit ends, so
+// an Output treats them as one.
 type unit struct {
 	first, count int // its frames
 	end          int // in the batch's bytes
@@ -61,11 +61,12 @@ func (c Compress) MinMembers() int {
 // pays reports whether to compress for so many recipients. c may be nil.
 func (c *Coding) pays(members int) bool { return c != nil && members >= c.MinMembers }
 
-// chooseCompression decides how the group's sealed batch is encoded. A group may be too small
-// to justify compressing a batch of its own, but can still compress each event separately and
-// share the result with equal groups on other loops. Connections are spread evenly over the
-// loops, so the size of those groups is estimated from this one. The estimate leaves out one
-// member, because even a subscription that nobody else has gives a group of one.
+// chooseCompression decides how the group's sealed batch (the one about to be written) is
+// encoded. A group may be too small to justify compressing a batch of its own, but can still
+// compress each event separately and share the result with equal groups on other loops.
+// Connections are spread evenly over the loops, so the size of those groups is estimated from
+// this one. The estimate leaves out one member, because even a subscription that nobody else
+// has gives a group of one.
 func (g *Group) chooseCompression(otherLoops int) {
 	members := len(g.members) - g.holes
 	g.compress = g.coding.pays(members + (members-1)*otherLoops)
@@ -135,8 +136,9 @@ func (z *compressor) encodeGroup(g *Group, deadline time.Time) (done bool) {
 	return true
 }
 
-// encodeOwn converts plain, a batch that the member has read while catching up, to the
-// member's coding. If that takes a new batch, plain is returned to the pool.
+// encodeOwn converts plain, a batch that the member has read while catching up, to the member's
+// coding (the compression that its peer has agreed to). If that takes a new batch, plain is
+// returned to the pool.
 func (m *Member) encodeOwn(plain *Batch) *Batch {
 	s, c := m.set, m.coding()
 	compress := c.pays(1)

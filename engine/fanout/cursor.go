@@ -34,7 +34,7 @@ type Archive interface {
 	// nil, Next continues where it ended.
 	Reopen(e *stream.Entry, undelivered bool)
 	// Keeps reports whether the archive stores entries like e. An entry that it does not store
-	// is delivered from the log only if it is newer than the subscription.
+	// is delivered from the log only if it was appended after the subscription was made.
 	Keeps(e *stream.Entry) bool
 }
 
@@ -89,8 +89,9 @@ func (m *Member) cursorSub() *Sub {
 }
 
 // notePlace records in the member's Cursor, if it has one, that it has read the log as far as
-// e. If undelivered is true, e itself has yet to be sent. Should the log overtake the member,
-// the Archive is reopened at that place.
+// e. If undelivered is true, e itself has yet to be sent. Should the log discard entries that
+// the member has yet to read, the Cursor's Archive (its source of older events) is reopened at
+// that point.
 func (m *Member) notePlace(e *stream.Entry, undelivered bool) {
 	if s := m.cursorSub(); s != nil && e != nil && e.Pos() >= s.from {
 		s.Cursor.entry = e
@@ -108,8 +109,9 @@ func (m *Member) forgetPlace() {
 }
 
 // Passed returns how far the member's subscription with a Cursor has got: everything up to and
-// including e has been handed to the output. e is nil if the subscription is still where its
-// Archive ended. ok is false if the place is not known at the moment.
+// including e has been handed to the output. e is nil if the subscription has read its Archive
+// (its source of older events) to the end, but nothing from the log yet. ok is false if there
+// is no such subscription, or if its progress is not known at the moment.
 func (m *Member) Passed() (e *stream.Entry, ok bool) {
 	s := m.cursorSub()
 	switch {
@@ -130,7 +132,8 @@ func (m *Member) Passed() (e *stream.Entry, ok bool) {
 func (m *Member) Wake() { m.proceed() }
 
 // openArchive stops s from reading the log, and queues a replay from its Archive. The replay
-// starts once the member has been sent everything before the position begins.
+// starts once the member has been sent every entry before the log position that the parameter
+// "begins" names.
 func (m *Member) openArchive(s *Sub, begins stream.Pos) {
 	s.from = never
 	s.Cursor.entry = nil
@@ -208,8 +211,8 @@ func (b *Batch) appendTrailer() {
 
 // trailerOf returns the record of the frame that ends a batch of recs, if one of them is for a
 // subscription that wants such a frame (Cursor.Trailer). It takes the group's next record
-// number even if only one member gets it, because lagBatch relies on record numbers being
-// unique.
+// number even if only one member gets it, because lagging members share batches by comparing
+// record numbers (see lagBatch), which must therefore be unique.
 func (g *Group) trailerOf(recs []Record) (r Record, ok bool) {
 	for i := len(recs) - 1; i >= 0 && g.trailer; i-- {
 		if sub := g.subs[recs[i].sub]; sub.Cursor != nil {

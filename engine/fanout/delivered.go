@@ -14,9 +14,9 @@ type Position struct {
 	stream.Sequence
 }
 
-// Delivered returns the last entry written to the transport for each tracked
-// subscription and session: the 1,024 most recent at most, oldest first (R430).
-// It also works after StopLive and inside Owner.Cut.
+// Delivered returns the last entry written to the transport for each session of each
+// subscription that has Sub.Track set: the 1,024 most recent at most, oldest first (R430). It
+// also works after StopLive and inside Owner.Cut.
 func (m *Member) Delivered() []Position {
 	all := make(positions[memberPosKey], len(m.base))
 	for k, p := range m.base {

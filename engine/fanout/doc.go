@@ -62,7 +62,8 @@
 // If the queue exceeds Limits.HardBytes, the member leaves its group and returns to CatchUp,
 // where it reads the log at its own pace (it is "self-paced") and its queue stops growing. It
 // loses no event, and rejoins if it catches up. But it is disconnected if the log overtakes
-// it, that is, discards entries that it has yet to read.
+// it, that is, discards entries that it has yet to read. If it stalls, the entries that it
+// has yet to read are queued or dropped under the limits of the next section.
 //
 // # A subscriber that stops reading
 //
@@ -73,6 +74,9 @@
 // disconnected. Its [Owner] is notified, and can tell the client where to resume
 // ([Member.Delivered]). If StallAfter is zero, every member that lags counts as stalled.
 //
+// SoftBytes defaults to 1 MiB and HardBytes to 8 MiB. StallAfter defaults to zero, but the
+// relay sets it to 5 s.
+//
 // This package has no timeout that disconnects a stalled member that stays under the limits or
 // has a [Cursor]. Package serve has one: a connection whose peer accepts none of its unsent
 // output for serve.StallTimeout (90 s, unless the protocol sets its own) is closed (R424).
@@ -81,7 +85,8 @@
 //
 // A subscription with a [Cursor] reads older events from an [Archive] that its owner
 // supplies, instead of the session buffers. Nothing is shed for it. If the log overtakes it,
-// it goes back to the archive, provided that the member has no other subscription.
+// it goes back to the archive, provided that the member has no other subscription. Otherwise
+// the member is disconnected.
 //
 // # A subscriber to a state
 //
@@ -95,7 +100,8 @@
 //
 // The set tells its caller when to hold publishers back. The entries of a noisy publisher,
 // one that sends far more than the others, get no priority, and it waits until they are
-// written ([Set.NoisyFrom]). All publishers wait while the loop is overloaded
+// handed to the members ([Set.NoisyFrom]), that is, written or queued. It never waits for a
+// consumer to read. All publishers wait while the loop is overloaded
 // ([Set.BehindFrom]). A full batch normally stops the matching. If the publishers wait
 // instead, matching continues, and the batch is written in pieces.
 //
@@ -159,7 +165,8 @@
 //     leaves its group or is disconnected. Its updates in the log never keep a blocked
 //     member's cursor from advancing. Its frames may overtake events, but never each other.
 //   - FANOUT-8: a member that uses more than OrdinaryBytes is charged to its owner's account
-//     until it ends. Equal lists of subscriptions are charged once.
+//     (a memory budget that several connections can share) until it ends. Equal lists of
+//     subscriptions are charged once.
 //   - FANOUT-9: no low-priority work starves. Each kind (catching up from each distance,
 //     checking for stalls, skipping unmatched entries) runs first in at least one round of
 //     eight. Within a distance, accounts take turns, and an account's members are served in
@@ -200,12 +207,14 @@
 //	when a batch is written, and its priority          scheduler.go: scheduler.schedule
 //	how long a loop sleeps between flushes             scheduler_sleep.go: flushSleep
 //	when publishers are held back                      scheduler_backpressure.go
-//	which member catches up next                       catchup.go: catchUp, distance
+//	which member catches up next                       catchup.go: catchUp, distance;
+//	                                                   turn.go: Set.runLowPriority
 //	what a new subscriber is replayed                  catchup_replay.go: Member.feedStep
 //	when a consumer counts as stalled                  slow.go: slowConsumers
 //	when events are shed or a member is disconnected   slow_queue.go: Member.enqueue;
 //	                                                   slow_selfpaced.go: Member.queueStalled
-//	when a stalled connection times out                engine/serve/deadline.go: checkStall
+//	when a stalled connection times out                engine/serve/deadline.go: checkStall;
+//	                                                   engine/serve/server.go: StallTimeout
 //	the default limits                                 set.go: Limits
 //	joining, leaving and disconnecting                 join.go
 //	the positions reported at a disconnection          delivered.go: Member.Delivered

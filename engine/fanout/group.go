@@ -8,10 +8,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Group is the live members of one loop that have equal subscriptions and equal compression.
-// An entry is matched once for all of them, and they are all written the same batch. If the
-// subscriptions have a delay, a group has at most delayedMembers members, and further ones
-// form another group. Owned by the loop.
+// Group is the live members of one loop that have equal subscriptions and equal compression. An
+// entry is matched once for all of them, and they are all written the same batch. If the
+// subscriptions allow a delay (Sub.DelayMillis), a group has at most delayedMembers members,
+// and further ones form another group. Owned by the loop.
 type Group struct {
 	key     string
 	subs    []*Sub  // from the first member; only selector and form matter
@@ -126,9 +126,9 @@ func (g *Group) lagBatch(q *runQueue, maxBytes int) *Batch {
 	return b
 }
 
-// build pops records from q into a batch of at most maxBytes, but at least one
-// record or unit. It compresses nothing: it joins the units of the group's batches, and
-// records that have none go uncompressed.
+// build pops records from q into a batch of at most maxBytes, but at least one record or unit.
+// It compresses nothing: it reuses the units (runs of frames that were compressed together) of
+// the group's batches. A record that does not begin such a unit is sent uncompressed.
 func (q *runQueue) build(subs []*Sub, c *Coding, maxBytes int) *Batch {
 	b := &Batch{}
 	for q.count > 0 {
@@ -155,7 +155,7 @@ func (q *runQueue) build(subs []*Sub, c *Coding, maxBytes int) *Batch {
 
 // holds reports whether q begins with exactly the records of b, given that their first records
 // are equal. Record numbers only rise, so if those of b are consecutive, it is enough to
-// compare the last one.
+// compare the last one. If they are not, it returns false.
 func (q *runQueue) holds(b *Batch) bool {
 	n := len(b.recs)
 	if q.count < n {
@@ -223,7 +223,8 @@ func (g *Group) leastRank() rank {
 }
 
 // unserved returns the records that have been matched for a live member's group, but not yet
-// handed to the member: those in the group's sealed batch, and those in its open one.
+// handed to the member: those in the group's sealed batch (which is being written), and those
+// in its open one (which still collects matches).
 func (m *Member) unserved() (sealed, open []Record) {
 	if p := m.group.sealed; p != nil && int(m.place) >= p.next {
 		sealed = recordsFrom(p.batch.recs, m.cursor)

@@ -12,9 +12,9 @@ import (
 type Selector interface {
 	// Match reports whether the event is selected. It allocates nothing.
 	Match(stream.Event) bool
-	// Candidates returns the sets of keys under which the selector may be indexed,
-	// most selective first. A matching event has at least one key from each set.
-	// With no sets, the selector is tried on every event.
+	// Candidates returns the sets of keys (hashes of attribute values) under which the selector
+	// may be indexed, most selective first. A matching event has at least one key from each
+	// set. With no sets, the selector is tried on every event.
 	Candidates() [][]uint64
 	// Canonical returns a text that equal selectors share.
 	Canonical() string

@@ -108,8 +108,9 @@ func (s *Set) endGroup(g *Group, c DisconnectReason) {
 	}
 }
 
-// overrun disconnects all live members, because the log has discarded entries that the loop
-// had yet to match. Whoever appends to the log must prevent this by watching Reached.
+// overrun disconnects all live members, because the log has discarded entries that the loop had
+// yet to match. Whoever appends to the log must prevent this by waiting when Set.Reached shows
+// that the loop is too far behind.
 func (s *Set) overrun() {
 	// Move the cursor first: ending the last member deactivates the set, which
 	// must not appear to be behind afterwards.

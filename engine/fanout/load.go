@@ -16,9 +16,9 @@ const backlogSample = 8192
 // Loop only.
 func (s *Set) EachBehind(f func(*Member)) { s.eachBehind(math.MaxInt, f) }
 
-// eachBehind is EachBehind for up to limit members of each kind, those that have
-// been behind longest. It returns how many there are in all, which is an estimate
-// beyond the limit.
+// eachBehind calls f for up to limit lagging members and up to limit members in CatchUp, taking
+// those that have been behind longest. It returns the total number of both, visited or not. The
+// number of lagging members is estimated if more than limit are being watched for a stall.
 func (s *Set) eachBehind(limit int, f func(*Member)) (count int) {
 	seen := s.slow.watched.oldest(limit, func(m *Member) {
 		if m.state == stateLive && m.behind() {

@@ -128,9 +128,10 @@ func (mt *matcher) setCursor(p stream.Pos) {
 func (mt *matcher) hasUnmatched() bool { return mt.active.Load() && mt.log.Next() != mt.cursor }
 
 // skip returns the first position in [p, end) that a group may select, or else end, and the
-// size of the entries before it. The router records which loops may match each entry, in
-// blocks. skip reads no entry that has such a record, and passes a block without a match in one
-// step.
+// total size of the entries that it skipped. It does not read the entries, but relies on the
+// router, which records for each block of entries which loops may match them. A block without a
+// match for this loop is passed in one step. Nothing is skipped where there is no such record,
+// or if some selector must be tried on every event.
 func (mt *matcher) skip(p, end stream.Pos) (_ stream.Pos, bytes int64) {
 	for p < end && len(mt.index.scan) == 0 {
 		b := mt.routesAt(p)

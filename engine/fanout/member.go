@@ -63,17 +63,17 @@ func (NoSubscriptions) Replayed() {}
 // Finished does nothing.
 func (NoSubscriptions) Finished() {}
 
-// EarlyShedOwner is an Owner that can have shed events reported before any later
-// event. Otherwise they are reported once the member is up to date, and a peer
-// that drops before then never learns of them.
+// EarlyShedOwner is an Owner that can ask for its peer to be told of shed events (those dropped
+// while it had stalled) before any later event is sent. Otherwise they are reported once the
+// member is up to date, and a peer that disconnects before then never learns of them.
 type EarlyShedOwner interface {
 	Owner
 	// WantsShedEarly reports whether to do so.
 	WantsShedEarly() bool
 }
 
-// Sub is one subscription of a member. The caller must not change it after
-// Subscribe. The member sets its positions, and replaces Selector with the
+// Sub is one subscription of a member. The caller must not change it after Subscribe. The
+// member fills in the range of log positions that it covers, and replaces Selector with the
 // equal one that its group shares.
 type Sub struct {
 	// ID is chosen by the owner and is unique within a member.
@@ -103,11 +103,11 @@ type Plan struct {
 	// Resume, when set, is used instead of the fields above.
 	Resume *Resume
 
-	// Sources, when set, returns the buffers to replay instead of the Set's: at least one, all
-	// on the Set's log. Subscribe calls it after fixing where live delivery starts, so buffers
-	// created meanwhile are not missed. If the client resumes a session whose name occurs in
-	// several of the buffers, its position is ambiguous, so each of those sessions is replayed
-	// whole.
+	// Sources, when set, returns the session buffers to replay instead of the Set's. There must
+	// be at least one, and all must hold entries of the Set's log. Subscribe calls it after
+	// fixing where live delivery starts, so buffers created meanwhile are not missed. If the
+	// client resumes a session whose name occurs in several of the buffers, its position is
+	// ambiguous, so each of those sessions is replayed whole.
 	Sources func() []*session.Buffers
 	// Permit, when set, hides sessions from gap frames and from Resume.
 	Permit Permit
@@ -352,9 +352,9 @@ func (m *Member) Close() {
 // nothing is added (R461, R462).
 func (m *Member) StopLive() { m.detach(nil) }
 
-// Finish serves the member everything now in the log, so that it misses no
-// acknowledged event (R461, R462). Then it stops delivery and calls
-// Owner.Finished. It does not wait for an unfinished replay.
+// Finish sends the member every entry now in the log that it selects, so that it misses no
+// event that was acknowledged to its publisher (R461, R462). Then it stops delivery and calls
+// Owner.Finished. If a replay is unfinished, it stops at once instead.
 func (m *Member) Finish() {
 	if m.finishing() {
 		return

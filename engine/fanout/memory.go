@@ -9,8 +9,8 @@ import (
 
 const (
 	// OrdinaryBytes is how much memory a member may use for its subscriptions without being
-	// charged. The limit on connections already bounds that much for each, and most members
-	// then need no bookkeeping.
+	// charged to its owner's memory account. The limit on connections already bounds that much
+	// for each, and most members then need no bookkeeping.
 	OrdinaryBytes = 16 << 10
 	// ordinaryReplyBytes is how much unsent output other than events a member may have without
 	// being charged. It has room for a page of a snapshot.
@@ -24,8 +24,8 @@ const (
 	subBytes = 400
 )
 
-// memory charges the accounts of members that use unusually much memory, and keeps batches
-// for reuse. Owned by the loop.
+// memory charges members that use unusually much memory to their owners' accounts (memory
+// budgets), and keeps batches for reuse. Owned by the loop.
 //
 // Invariants:
 //
@@ -234,9 +234,9 @@ func (mem *memory) leaveList(l *listCharge) {
 	}
 }
 
-// meterReplies updates the charge for the member's unsent frames that are not events, and
-// removes a charge that has become empty. It returns the account if those frames are charged
-// to it, and otherwise nil.
+// meterReplies updates the memory charge for the member's unsent frames that are not events,
+// and removes a charge that has become empty. It returns the account if those frames are
+// charged to it, and otherwise nil.
 func (mem *memory) meterReplies(m *Member) *share.Account {
 	bytes := m.QueuedBytes() - m.eventBytes()
 	b := mem.charges[m]

@@ -26,8 +26,9 @@ type Mirror struct {
 	End      []byte      // the frame after it; shared
 	Next     stream.Pos  // the first position that the snapshot does not reflect
 
-	// Lapsed is called when the mirror needs a new snapshot: it has ended because the member
-	// fell behind, and the member can now receive again. Lapsed must not call the member.
+	// Lapsed is called when the mirror needs a new snapshot: this subscription to a state has
+	// ended because its connection fell too far behind the updates. The owner should then start
+	// a new one, but Lapsed itself must not call the Member's methods.
 	Lapsed func()
 
 	sub       Sub   // in Member.subs

@@ -165,10 +165,10 @@ func (o *Output) SendBorrowed(frame []byte) {
 	o.push(&Batch{bytes: append([]byte(nil), frame...)}, n)
 }
 
-// SendFrames writes a batch if the output has nothing unsent, and returns how many frames it
-// accepted: those fully written plus the next one, whose remainder it queues. The caller keeps
-// the others, so at most one frame is queued. batch is the concatenation of frames and is
-// borrowed until return. The frames must not be empty and are shared from now on.
+// SendFrames writes a batch of frames if the output has nothing unsent, and returns how many
+// frames it accepted: those fully written plus the next one, whose remainder it queues. The
+// caller keeps the others, so at most one frame is queued. batch is the concatenation of frames
+// and is borrowed until return. The frames must not be empty and are shared from now on.
 func (o *Output) SendFrames(batch []byte, frames [][]byte) (accepted int) {
 	if o.dead {
 		return len(frames)
@@ -265,8 +265,8 @@ func (q *unsentQueue) boundary() int {
 }
 
 const (
-	// Frames up to smallFrame are merged into buffers of up to ownBytes. Without
-	// merging, a peer that never reads costs ten times its backlog: 490,000 unread
+	// Queued frames of up to smallFrame bytes are merged into buffers of up to ownBytes.
+	// Without merging, a peer that never reads costs ten times its backlog: 490,000 unread
 	// pongs of 17 bytes took 93 MB.
 	smallFrame = 4 << 10
 	ownBytes   = 64 << 10

@@ -53,8 +53,9 @@ type memberPosKey struct {
 	sub     *Sub
 }
 
-// maxPositions is how many of the most recent positions are reported when a member is
-// disconnected (R430). It bounds the size of the closing frame, and the memory for positions.
+// maxPositions is how many of the most recent positions (the last entry delivered for a
+// subscription in a session) are reported when a member is disconnected (R430). It bounds the
+// size of the closing frame, and the memory for positions.
 const maxPositions = 1024
 
 // positions holds the last entry per subscription and session. It keeps at

@@ -52,9 +52,9 @@ func (m *Member) await(h stream.Pos, frame []byte) {
 const maxReplies = 1 << 14
 
 // isOverLimit reports whether the member must be disconnected for having more than HardBytes
-// or maxReplies unsent. Replies are never dropped, so this is what stops a peer that sends
-// requests and never reads (R422). If StallAfter is set, events alone may fill the queue of a
-// slow consumer up to HardBytes, so other frames are allowed SoftBytes on top.
+// unsent, or maxReplies replies waiting. Replies are never dropped, so this is what stops a
+// peer that sends requests and never reads (R422). If StallAfter is set, events alone may fill
+// the queue of a slow consumer up to HardBytes, so other frames are allowed SoftBytes on top.
 func (m *Member) isOverLimit() bool {
 	lim := &m.set.limits
 	q := m.QueuedBytes()
@@ -63,8 +63,9 @@ func (m *Member) isOverLimit() bool {
 }
 
 // Reply sends a frame that answers a request that was just processed. The frame follows every
-// entry that was ingested before the call, unless the member is replaying or lagging, in which
-// case it overtakes them (R329). frame is shared from now on.
+// entry that was ingested before the call, unless the member is replaying, lagging or
+// self-paced (reading the log by itself because its queue was full), in which case it may
+// overtake them (R329). frame is shared from now on.
 func (m *Member) Reply(frame []byte) {
 	h := m.set.log.Next()
 	switch {
@@ -87,8 +88,8 @@ func (m *Member) Reply(frame []byte) {
 }
 
 // answer sends those replies of a live member whose preceding entries have been delivered, and
-// completes Finish likewise. If such entries are waiting for the subscription's delay, it
-// sends them now.
+// completes a pending Finish once the entries before it have been delivered. If such entries
+// are waiting for the subscription's delay, it sends them now.
 func (m *Member) answer() {
 	for m.state == stateLive && m.barrier() != never {
 		served := m.set.matcher.servedUpTo(m)
@@ -137,9 +138,9 @@ func (m *Member) Urgent(frame []byte) bool {
 	return true
 }
 
-// sendReplies sends the replies that need only follow entries before p. (A reply's barrier is
-// where the log ended when its request came.) Small replies share a write, so that thousands of
-// them do not hold up the loop.
+// sendReplies sends the replies whose barrier is at or before log position p. A reply's barrier
+// is where the log ended when its request came, and the reply must follow the entries before
+// it. Small replies share a write, so that thousands of them do not hold up the loop.
 func (m *Member) sendReplies(p stream.Pos) {
 	due := func() bool { return m.replies.count() > 0 && m.replies.list[0].barrier <= p }
 	for due() {

@@ -26,9 +26,9 @@ type Resume struct {
 	Sessions []string
 }
 
-// planResume prepares t to replay what the peer has missed since r.Last. If the log still
-// holds all of that, it moves the member's cursor back instead, which is cheaper than merging
-// the session buffers.
+// planResume prepares t to replay what the peer has missed since r.Last. If the log still holds
+// all of that, and the member has no other subscription or waiting reply, it can move the
+// member's cursor back instead, which is cheaper than merging the session buffers.
 func (m *Member) planResume(t *task, r *Resume) {
 	at, h := t.locate(r.Last), t.sub.from
 	if at == 0 || at >= h || (r.Unordered != nil && r.Unordered(at)) {

@@ -11,8 +11,9 @@ const (
 	// delayedMembers bounds a group that may wait, so that its writes take about
 	// two turns and equal subscribers get different deadlines.
 	delayedMembers = 256
-	// spreadMembers is the smallest number of members whose deadlines are spread over the
-	// whole delay. Fewer members are all written within 10 ms, which causes no spike in load.
+	// spreadMembers is how many members a loop must have for their delayed writes to be spread
+	// over the whole delay that they allow. With fewer, the writes are spread over only a part
+	// of it. Writing to that few takes at most 10 ms, which causes no spike in load.
 	spreadMembers = 1000
 	// timerSlack is how late a timer may fire.
 	timerSlack = loop.TimerTick + loop.PassBudget
@@ -67,8 +68,9 @@ func (sc *scheduler) init(lp *loop.Loop, log *stream.Log, limits Limits) {
 // number of members on the loop.
 //
 // A write costs far more than its bytes, so a batch waits for more records as long as its
-// subscribers allow. The first case that matches decides. A batch's rank only ever rises: when
-// an urgent entry joins routine ones, all of them are sent at once, which keeps their order.
+// subscribers allow. The first case that matches decides. A batch's rank (write priority) only
+// ever rises: when an urgent entry joins non-urgent ones, all of them are sent at once, which
+// keeps their order.
 func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *step, members int) {
 	switch {
 	case p.size >= sc.limits.BatchBytes && sc.mayOverflow(sub, step):
@@ -214,8 +216,8 @@ func (sc *scheduler) dueCount(matched logOffset) (n int) {
 }
 
 // lowestDue returns the lowest rank (write priority) that may be written now. While a busy loop
-// pauses to let routine batches grow (see endPass), they wait, unless matching is blocked until
-// one of them is written.
+// pauses to let non-urgent batches grow (see endPass), only urgent ones may be written. The
+// pause is ignored if matching cannot continue until some batch is written.
 func (sc *scheduler) lowestDue(matched logOffset) rank {
 	if sc.pause.Scheduled() && !sc.blocked(matched) {
 		return rankUrgent

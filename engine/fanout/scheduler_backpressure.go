@@ -7,9 +7,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// lateAfter is how long the loop may have awaited batches (those that somebody is blocked on)
-// due without a break before it counts as behind. A relay at its highest sustainable rate
-// seldom reaches it, so publishers are held back only under real overload.
+// lateAfter is how long top-priority batches (rankAwaited: somebody is blocked on them) may be
+// waiting to be written, without a break, before the loop counts as behind. A relay at its
+// highest sustainable rate seldom reaches it, so publishers are held back only under real
+// overload.
 const lateAfter = 40 * time.Millisecond
 
 // behind tracks whether the loop needs publishers to slow down (R2711). Any one of three
@@ -19,7 +20,8 @@ const lateAfter = 40 * time.Millisecond
 // writes them. Priority cannot help here, because sending a question also sends everything
 // that is queued before it.
 //
-// The loop has matched past a full batch; see overflow.
+// A batch has grown beyond BatchBytes with entries of publishers that are not noisy (flooding),
+// and is not yet written; see overflow.
 //
 // The loop is slow to read its sockets, and one of them may hold a question.
 type behind struct {
@@ -71,26 +73,26 @@ func (sc *scheduler) updateBehind(cursor stream.Pos) (caughtUp bool) {
 	return false
 }
 
-// noisyBatches lists the batches that became due because of a noisy publisher's entries (see
-// Set.IsFlood). Those entries give a batch only routine priority, and their publisher is held
-// back until it is written. A single large request can still take the batch beyond BatchBytes;
-// see overflow.
+// noisyBatches lists the batches that became due because of the entries of a noisy publisher,
+// one that sends far more than the others (see Set.IsFlood). Those entries give a batch only
+// non-urgent priority, and their publisher is held back until it is written. A single large
+// request can still take the batch beyond BatchBytes; see overflow.
 type noisyBatches struct {
 	due  batchList     // by noisyAt; owned by the loop
 	from atomic.Uint64 // noisyAt of the first of due, or 0
 }
 
 // noisyIsDue reports whether e, which comes from a noisy publisher (one that sends far more
-// than the others), makes p due now. It does once p is half full, even if sub allows a delay,
-// so that the publisher is held back before the batch fills up. Otherwise e is scheduled like
-// any routine entry.
+// than the others), makes p due now. It does if e is urgent or sub allows no delay. It also
+// does once p is half full, so that the publisher is made to wait before the batch fills up.
+// Otherwise e is scheduled like any non-urgent entry.
 func (sc *scheduler) noisyIsDue(p *unsentBatch, e *stream.Entry, sub *Sub) bool {
 	mayWait := !e.Urgent && sub.DelayMillis > 0 && p.size < sc.limits.BatchBytes/2
 	return !mayWait
 }
 
-// scheduleNoisy makes p due with routine priority because of e, whose publisher is noisy (sends
-// far more than the others). It lists p so that the publisher waits until it is written.
+// scheduleNoisy makes p due with non-urgent priority because of e, whose publisher is noisy
+// (sends far more than the others). It lists p so that the publisher waits until it is written.
 func (sc *scheduler) scheduleNoisy(p *unsentBatch, e *stream.Entry) {
 	sc.makeDue(p, rankRoutine, e.Pos())
 	if p.noisyAt == 0 {
@@ -124,7 +126,9 @@ type overflow struct {
 }
 
 // mayOverflow reports whether the entry that is being matched may be added to a full batch for
-// sub without stopping the matching. That is safe only if its publisher is held back.
+// sub without stopping the matching. That is safe only if its publisher is made to wait for the
+// batch's write. It is never allowed for a subscription to a state, or beyond maxOverflow
+// excess records.
 func (sc *scheduler) mayOverflow(sub *Sub, step *step) bool {
 	waits := step.noisy || step.publishersWait
 	return waits && !sub.mirrors && sc.overflow.records < maxOverflow
@@ -132,7 +136,7 @@ func (sc *scheduler) mayOverflow(sub *Sub, step *step) bool {
 
 // scheduleOverflow schedules p after an entry has taken it to BatchBytes or beyond. If the
 // entry's publisher is noisy (sends far more than the others), only that publisher waits for
-// the write. Otherwise all publishers do, so the batch is written ahead of routine ones.
+// the write. Otherwise all publishers do, so the batch is written ahead of non-urgent ones.
 func (sc *scheduler) scheduleOverflow(p *unsentBatch, e *stream.Entry, noisy bool) {
 	p.overflow++
 	sc.overflow.records++
@@ -179,8 +183,8 @@ func (sc *scheduler) splitPiece(p *unsentBatch) (remainder []Record) {
 }
 
 // openRemainder makes a new open batch of the records that splitPiece removed from p, which is
-// now sealed. The new batch inherits the age and rank of p, and keeps the same publishers
-// waiting.
+// about to be written. The new batch inherits the age and rank (write priority) of p, and keeps
+// the same publishers waiting.
 func (sc *scheduler) openRemainder(p *unsentBatch, remainder []Record) {
 	g, next := p.group, sc.newUnsent()
 	next.group, next.rank = g, p.rank

@@ -173,8 +173,9 @@ func (sc *scheduler) closeOpen(p *unsentBatch) {
 	p.full = false
 }
 
-// retire removes a batch that was written or dropped from all lists, and recycles it. cursor
-// is the matcher's. It reports whether publishers that were held back may be able to continue.
+// retire removes a batch that was written or dropped from all lists, and recycles it. cursor is
+// the position up to which the log has been matched. It reports whether publishers that were
+// held back may be able to continue.
 func (sc *scheduler) retire(p *unsentBatch, cursor stream.Pos) (progressed bool) {
 	if sc.firstRecent == p {
 		sc.firstRecent = p.links[byAge].next

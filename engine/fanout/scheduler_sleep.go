@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// flushesPerDelay divides a delay into flush intervals. Timers are rounded down to a flush
-	// time, so that many batches share one wake-up, which costs as much as three writes. With
-	// 16, batches leave 3 % early on average, and a delay of 250 ms takes at most 65 wake-ups
-	// a second.
+	// flushesPerDelay divides the delay that a subscriber allows into intervals, at whose ends
+	// (flush times) delayed batches are written. Their timers are rounded down to a flush time,
+	// so that many batches share one wake-up, which costs as much as three writes. With 16,
+	// batches leave 3 % early on average, and a delay of 250 ms takes at most 65 wake-ups a
+	// second.
 	flushesPerDelay = 16
 	// minFlushInterval is the shortest flush interval. Below it, the resolution of the loop's
 	// timers already groups the batches as well.
@@ -40,9 +41,9 @@ func (sc *scheduler) lastFlush(t time.Time, interval time.Duration) time.Time {
 	return t.Add(-(t.Sub(sc.lp.Began()) % interval))
 }
 
-// flushSleep lets a loop sleep until its next flush. If every subscriber allows a delay,
-// routine entries do not wake the loop. It reads them at its next flush, when its batches'
-// timers fire anyway.
+// flushSleep lets a loop sleep until its next flush, one of the regular times at which delayed
+// batches are written. If every subscriber allows a delay, non-urgent entries do not wake the
+// loop. It reads them at its next flush, when its batches' timers fire anyway.
 type flushSleep struct {
 	// Owned by the loop.
 	timer    loop.Timer
@@ -59,9 +60,9 @@ type flushSleep struct {
 	skipped atomic.Int64
 }
 
-// countDelays counts the delays of a new group's subscriptions if n is 1, and those of a
-// removed group if n is -1. A new shortest delay ends the loop's sleep, because the next flush
-// may now be too late.
+// countDelays updates the count of subscriptions for each allowed delay: n is 1 for a new
+// group, and -1 for a removed one. A new shortest delay wakes the loop, because the time until
+// which it meant to sleep may now be too late.
 func (sc *scheduler) countDelays(g *Group, n int) {
 	d := &sc.sleep
 	for _, sub := range g.subs {
@@ -101,9 +102,10 @@ func (sc *scheduler) wakeUp() {
 	}
 }
 
-// skipsWake reports whether the loop will read a routine entry in time without being woken. It
-// records the time of the first such entry, from which the delays count. Any goroutine may
-// call it, after the append.
+// skipsWake reports whether the loop will read a non-urgent entry in time without being woken,
+// because its timer for delayed batches is set. It records the time of the first such entry,
+// from which the subscribers' allowed delays count. Any goroutine may call it, after the
+// append.
 func (d *flushSleep) skipsWake(lp *loop.Loop) bool {
 	if !d.on.Load() {
 		return false
@@ -114,9 +116,9 @@ func (d *flushSleep) skipsWake(lp *loop.Loop) bool {
 	return true
 }
 
-// appendedBy returns the time from which the delays of the entries at cursor count. That is
-// now, unless they were appended while the loop slept. Then it is the time of the first
-// wake-up that was skipped.
+// appendedBy returns the time from which the subscribers' allowed delays count for the entries
+// from cursor on. That is now, unless they were appended while the loop slept. Then it is the
+// time of the first wake-up that was skipped.
 //
 // That time applies only to the entries that were in the log when it was picked up, and the
 // next one is picked up once those are matched. Otherwise a loop that stays behind would use

@@ -13,9 +13,9 @@ const maxPermitTries = 10_000
 
 // Permit is a reader's permission to learn that sessions exist. It limits what a replay
 // reveals. A session is visible if the permit matches its name, an entry already replayed, or
-// one of its 10,000 highest entries. Other sessions look as if they had never existed. The
-// subscription's Selector must match no event that the permit does not. If a Permit is also a
-// Selector, its Candidates narrow the search for gaps.
+// one of its 10,000 buffered entries with the highest sequence numbers. Other sessions look as
+// if they had never existed. The subscription's Selector must match no event that the permit
+// does not. If a Permit is also a Selector, its Candidates narrow the search for gaps.
 type Permit interface {
 	// Match reports whether the peer may know of the event.
 	Match(stream.Event) bool

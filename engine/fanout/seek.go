@@ -55,9 +55,9 @@ func (k *seeker) init(lp *loop.Loop, log *stream.Log) {
 	k.sweepTimer.Fire = k.sweep
 }
 
-// begin prepares the seeker for one step of reading for subs, and returns it. If they are the
-// subscriptions of the previous step, it keeps their index keys and the candidate entries found
-// so far.
+// begin prepares the seeker for one step of searching the log or a snapshot for entries that
+// subs select, and returns it. If they are the subscriptions of the previous step, it keeps
+// their index keys and the candidate entries found so far.
 func (k *seeker) begin(eager bool, subs ...*Sub) *seeker {
 	reading := k.spare[:0]
 	for _, sub := range subs {
@@ -99,9 +99,10 @@ func (k *seeker) late(deadline time.Time) bool {
 	return !k.lp.Now().Before(deadline)
 }
 
-// after returns the next position to test after p, which the caller has just tested. selected
-// is the result of that test. No entry in between can match. It never skips the last entry
-// before limit, because a Cursor needs that entry to record how far it has read.
+// after returns the next log position to test against the subscriptions' filters after p, which
+// the caller has just tested. selected is the result of that test. No entry in between can
+// match. It never skips the last entry before limit, because a Cursor needs that entry to
+// record how far it has read.
 //
 // As long as every entry is selected, it neither uses nor builds the inverted index.
 func (k *seeker) after(p, limit stream.Pos, selected bool) stream.Pos {

@@ -14,15 +14,17 @@ type Limits struct {
 	// SoftBytes is how much a stalled member may have unsent before its droppable entries
 	// are shed (R420).
 	SoftBytes int64
-	// HardBytes is how much a member may have unsent (R422). Beyond it, a stalled member is
-	// disconnected. Any other leaves its group, and reads the log at its own pace.
+	// HardBytes is how much a member may have unsent (R422). Beyond it, a stalled member (one
+	// that has stopped reading) is disconnected, unless it has a Cursor. Any other leaves its
+	// group, and reads the log at its own pace.
 	HardBytes int64
 	// BatchBytes is the size at which a group's batch is full, and is written without waiting
 	// for its delay. The default of 128 KiB makes the fixed cost of a write small, and still
 	// does not keep an urgent batch waiting for long.
 	BatchBytes int
 	// LagBytes is the size of a write from a lagging member's queue. It is small, because the
-	// socket has little room, and an event that has left the queue can no longer be shed.
+	// socket has little room, and an event that has left the queue can no longer be dropped if
+	// the peer stops reading.
 	LagBytes int
 	// WindowBytes is the most that one step of catching up sends (R423).
 	WindowBytes int
@@ -144,8 +146,9 @@ func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Lim
 	return s
 }
 
-// Active reports whether the loop follows the log. If it does and there is no Waker, the
-// caller must wake the loop after each append. Any goroutine may call it, after the append.
+// Active reports whether the loop is reading new entries of the log for its subscribers. If it
+// is, and there is no Waker to wake it, the caller must wake the loop after each append. Any
+// goroutine may call it, after the append.
 func (s *Set) Active() bool { return s.matcher.active.Load() }
 
 // Reached returns how far the loop has read the log, as a position and in
@@ -183,17 +186,17 @@ func (s *Stats) countWrite(b *Batch) {
 	s.Bytes += int64(len(b.bytes))
 }
 
-// BehindFrom returns how far the set had matched the log when it fell behind with its writes
-// or reads. Publishers should wait until it has caught up, at which point OnProgress is
-// called. ok is false if the set is not behind. Any goroutine may call it.
+// BehindFrom returns how far the set had matched the log when it fell behind with writing to
+// its sockets or reading from them. Publishers should wait until it has caught up, at which
+// point OnProgress is called. ok is false if the set is not behind. Any goroutine may call it.
 func (s *Set) BehindFrom() (p stream.Pos, ok bool) {
 	p = stream.Pos(s.scheduler.behind.from.Load())
 	return p, p != 0
 }
 
-// NoisyFrom returns the position of the first entry from a noisy publisher whose batch is due
-// but not yet written. ok is false if there is none. OnProgress is called when the position
-// advances. Any goroutine may call it.
+// NoisyFrom returns the position of the first entry from a noisy publisher (one that sends far
+// more than the others) whose batch is due but not yet written. ok is false if there is none.
+// OnProgress is called when the position advances. Any goroutine may call it.
 func (s *Set) NoisyFrom() (p stream.Pos, ok bool) {
 	p = stream.Pos(s.scheduler.noisy.from.Load())
 	return p, p != 0

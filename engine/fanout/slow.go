@@ -11,9 +11,10 @@ import (
 // relay's own process does not make consumers look stalled.
 const stallChecks = 5
 
-// slowConsumers watches the members whose sockets are full, to tell one that reads slowly
-// from one that has stopped reading (is stalled). What happens to each kind is in
-// slow_queue.go and slow_selfpaced.go. Owned by the loop.
+// slowConsumers watches the members whose sockets are full, to tell one that reads slowly from
+// one that has stopped reading (is stalled). What happens to slow and to stalled members is in
+// slow_queue.go, and in slow_selfpaced.go for those that are self-paced (have left their group
+// and read the log by themselves). Owned by the loop.
 //
 // Invariants:
 //

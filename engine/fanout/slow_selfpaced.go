@@ -29,10 +29,11 @@ type lookahead struct {
 }
 
 // lookAhead counts the droppable entries ahead of a self-paced member (one that reads the log
-// by itself) whose cursor has not moved since the last round of skipUnmatched. A burst can
-// replace the whole log in less than StallAfter, before the member is known to be stalled. If
-// it then proves to be, the counted entries are reported as shed, and it keeps its connection
-// although the log has discarded them. lookAhead returns false if the deadline came first.
+// by itself) whose cursor has not moved since the previous call. It stops at the first selected
+// entry that is not droppable. A burst can replace the whole log in less than StallAfter,
+// before the member is known to be stalled. If it then proves to be, the counted entries are
+// reported as shed, and it keeps its connection although the log has discarded them. lookAhead
+// returns false if the deadline came first.
 func (m *Member) lookAhead(deadline time.Time) (done bool) {
 	s := m.set
 	p := s.slow.watched.get(m)

@@ -54,8 +54,9 @@ type pageKey struct {
 type snapshots struct {
 	// Immutable after construction.
 	lp *loop.Loop
-	// pageBytes is the size at which a page ends. A member's events wait behind one page at
-	// most, and compressing a page takes about half a turn (FANOUT-2).
+	// pageBytes is the size at which a page (one write's worth of a snapshot) ends. A member's
+	// events wait behind one page at most, and compressing a page takes about half a turn of
+	// the loop (FANOUT-2).
 	pageBytes int
 
 	mirrors     map[*Member]*Mirror

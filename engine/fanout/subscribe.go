@@ -2,12 +2,12 @@ package fanout
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// Subscribe registers sub, replacing any with the same ID, and replays plan
-// before going live. ack, which may be nil, is sent before any frame of sub and
+// Subscribe registers sub, replacing any with the same ID, and replays the past events that
+// plan asks for before going live. ack, which may be nil, is sent before any frame of sub and
 // after all live events ingested before this call (R329).
 //
-// Registering and choosing what to replay is one step: entries before the
-// position read here come from the buffers, entries from it on are live (R192).
+// Registering and choosing what to replay is one step: entries before the log's current end
+// come from the session buffers, and later ones are live (R192).
 func (m *Member) Subscribe(sub *Sub, plan Plan, ack []byte) {
 	if m.state == stateEnded {
 		return

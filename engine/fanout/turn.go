@@ -9,10 +9,11 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// When writes fill turn after turn, the usual order would starve some work. So in every cycle
-// of four such turns, one starts with the low-priority work, and one writes the oldest batches
-// first, whatever their rank. The other two keep the usual order, so urgent batches still go
-// first in at least half of the turns.
+// When writes fill turn after turn of the loop, the usual order (batches by priority, then
+// low-priority work such as catching up) would starve some work. So in every cycle of four such
+// turns, one starts with the low-priority work, and one writes the oldest batches first,
+// whatever their priority. The other two keep the usual order, so urgent batches still go first
+// in at least half of the turns.
 const (
 	turnCycle       = 4
 	lowPriorityTurn = 2
@@ -395,7 +396,7 @@ func (s *Set) beginPass(now time.Time) {
 	}
 }
 
-// After a pass (one round of writing the due batches), routine batches may pause to collect
+// After a pass (one round of writing the due batches), non-urgent batches may pause to collect
 // more events. A pass shorter than minPause is not followed by a pause, because the loop is not
 // busy and its timers are too coarse. maxPause bounds the latency that a pause adds. See
 // endPass.
@@ -405,10 +406,11 @@ const (
 )
 
 // endPass records the duration of a pass (one round of writing the due batches). If the next
-// pass would follow at once, it makes routine batches pause for as long as this one took, so
+// pass would follow at once, it makes non-urgent batches pause for as long as this one took, so
 // that they collect more events. Otherwise busy loops would fill all cores with writes of a few
-// events each. The pause applies only if there are several loops: each then has shorter passes
-// than a single loop would, so latency is still no worse than with one.
+// events each. The pause applies only if the pass wrote to a group that allows no delay, and
+// only if there are several loops: each then has shorter passes than a single loop would, so
+// latency is still no worse than with one.
 //
 // A pause for a single loop was rejected: it saves a third of the CPU time, but adds 60 % to
 // the p99 latency.

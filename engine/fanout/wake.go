@@ -12,10 +12,11 @@ import (
 
 // Waker wakes only those loops that may have a match for the new entries of a log.
 //
-// It records which loops have indexed each entry's keys, so that the other loops can later
-// skip the entry without reading it. One lock orders routing and changes of the index: either
-// an entry is routed with a new group's keys, or that group's loop reads the entry itself.
-// There is one such lock for every 64 loops, and no other lock is held with it.
+// It routes each entry: it records which loops have a subscription indexed under one of the
+// entry's keys (hashes of its attribute values), so that the other loops can later skip the
+// entry without reading it. One lock orders routing and changes of the index: either an entry
+// is routed with a new group's keys, or that group's loop reads the entry itself. There is one
+// such lock for every 64 loops, and no other lock is held with it.
 //
 // Every loop is also woken each time the log advances by an eighth of its capacity. So an idle
 // loop's cursor can trail by that much, and code that waits for the cursor must wake the loop.
@@ -181,8 +182,9 @@ func (r *router) routeLocked(p, end stream.Pos) {
 		r.bytes += size
 	}
 	b.sets.Or(sets)
-	// Loops without a match must advance too. Ingest waits for the slowest cursor, and their
-	// members in CatchUp need to skip the entries that they do not select.
+	// Loops without a match must be woken now and then too, so that their cursors in the log
+	// advance. Publishers wait for the slowest loop's cursor, and members that are catching up
+	// need to skip the entries that they do not select.
 	if entries, bytes := r.log.Capacity(); r.entries >= entries/skipShare || r.bytes >= bytes/skipShare {
 		urgent = r.all
 		r.entries, r.bytes = 0, 0
