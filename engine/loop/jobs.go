@@ -37,9 +37,10 @@ func NewJobs(workers, waiting int) *Jobs {
 	return j
 }
 
-// Submit runs work off the loops, and then runs its completion on l. The
-// completion must check that its target still exists. Submit never blocks; it
-// returns ErrJobsFull instead.
+// Submit runs work on one of the pool's goroutines, and then runs the completion that
+// work returns, unless it is nil, on the event loop l. The completion must check that
+// what it acts on, such as a connection, still exists. Submit never blocks: it returns
+// ErrJobsFull if the queue is full, and ErrJobsClosed after Close.
 func (j *Jobs) Submit(l *Loop, work func() (completion func())) error {
 	j.mu.RLock()
 	defer j.mu.RUnlock()

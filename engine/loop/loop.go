@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// PassBudget is how long one turn may run before the reactor polls its sockets
-// again (LOOP-1). Measured: a turn that requeued itself in the reactor delayed
-// reads by 700 ms; yielding to the sockets after 1 ms delays them by 2 ms.
+// PassBudget is how long one turn of an event loop (a pass over its posted functions,
+// timers and other queued work) may run before the sockets are polled again (LOOP-1). In
+// measurements, scheduling turn after turn without polling delayed reads by 700 ms,
+// whereas polling after 1 ms delays them by 2 ms.
 const PassBudget = time.Millisecond
 
 // MaxMail is how many posted functions may wait for one loop. It bounds their memory
@@ -39,16 +40,16 @@ func (SystemClock) Now() time.Time { return time.Now() }
 // AfterFunc implements Clock.
 func (SystemClock) AfterFunc(d time.Duration, f func()) Stopper { return time.AfterFunc(d, f) }
 
-// Drainer is work that a loop does in each turn after its posted functions and timers,
-// such as writing log entries to sockets. Drain works until deadline and reports
-// whether work is left. Loop only.
+// Drainer is work that an event loop does in each of its passes, after its posted
+// functions and timers, such as writing events to consumers' sockets. Drain works until
+// deadline and reports whether work is left. Loop only.
 type Drainer interface {
 	Drain(deadline time.Time) (more bool)
 }
 
-// Loop is one event loop: its mailbox, timers and drainers. The connections that the
-// loop serves are used only on its goroutine. Fields are grouped by who may access
-// them.
+// Loop is one event loop: its queue of posted functions, its timers, and the tasks that
+// it runs in each pass (see Drainer). The connections that the loop serves are used only
+// on its goroutine. Fields are grouped by who may access them.
 type Loop struct {
 	// Immutable after construction.
 	ID    int
@@ -85,10 +86,10 @@ type Loop struct {
 	wheel Wheel
 }
 
-// Values of Loop.wakeState. A turn is scheduled exactly in stateScheduled. A Wake
-// during a turn takes effect only after that turn and after the waiting socket events.
-// So neither a loop that wakes itself nor a busy publisher can keep the sockets from
-// being read.
+// Values of Loop.wakeState. A turn is one pass of the loop over its timers and queued
+// work. One is scheduled if and only if the state is stateScheduled. A Wake during a turn
+// takes effect only after that turn and after the waiting socket events. So neither a
+// loop that wakes itself nor a busy publisher can keep the sockets from being read.
 const (
 	stateIdle      int32 = iota
 	stateScheduled       // a turn is scheduled
@@ -114,15 +115,16 @@ func New(id int, clock Clock, fatal func(error)) *Loop {
 	return l
 }
 
-// Bind sets how a turn is scheduled. execute is called by any goroutine, also from
-// within a turn. It must make the loop's goroutine call Turn soon, but not before the
-// reactor has polled its sockets. A burst of Wake calls results in one call of execute.
-// Call Bind once, before the loop is used.
+// Bind sets how a turn (one pass over posted functions, timers and other queued work) is
+// scheduled. execute is called by any goroutine, also from within a turn. It must make
+// the loop's goroutine call Turn soon, but not before the sockets have been polled. A
+// burst of Wake calls results in one call of execute. Call Bind once, before the loop is
+// used.
 func (l *Loop) Bind(execute func() error) { l.execute = execute }
 
-// BindHop sets how Later gets onto another goroutine, from which it posts its function.
-// The default starts a goroutine; simulated loops use a queue instead. Call it before
-// the loop is used.
+// BindHop sets the function with which Loop.Later runs code on another goroutine. Later
+// posts its callback to the loop from there. The default starts a goroutine; simulated
+// loops use a queue instead. Call it before the loop is used.
 func (l *Loop) BindHop(hop func(func())) { l.hop = hop }
 
 // AddDrainer adds work to each turn. Before the loop runs, or loop only.
@@ -131,9 +133,9 @@ func (l *Loop) AddDrainer(d Drainer) { l.drain = append(l.drain, d) }
 // Now returns the clock's time. Any goroutine.
 func (l *Loop) Now() time.Time { return l.clock.Now() }
 
-// Wake requests a turn; repeated calls are coalesced. Work published before Wake is
-// never missed, because a turn clears the request before it looks for work. Any
-// goroutine.
+// Wake requests a turn (one pass over posted functions, timers and other queued work);
+// repeated calls are coalesced. Work published before Wake is never missed, because a
+// turn clears the request before it looks for work. Any goroutine.
 func (l *Loop) Wake() {
 	for {
 		switch l.wakeState.Load() {
@@ -190,9 +192,10 @@ func (l *Loop) Post(f func()) error {
 	return nil
 }
 
-// PostOrLater is Post, but falls back to Later when the mailbox is full, so f
-// may run out of order. It never blocks. Each waiting f costs a goroutine: the
-// caller must bound their number. Any goroutine.
+// PostOrLater runs f on the loop, like Post. If the queue of posted functions is full, it
+// falls back to Later, which waits for room on another goroutine, so f may run out of
+// order. It never blocks. Each waiting f costs a goroutine, so the caller must bound
+// their number. Any goroutine.
 func (l *Loop) PostOrLater(f func()) {
 	if l.Post(f) != nil {
 		l.Later(f)
@@ -269,9 +272,9 @@ func (l *Loop) SetReadsLate(late bool) { l.readsLate = late }
 // delayed. Loop only.
 func (l *Loop) ReadsLate() bool { return l.readsLate }
 
-// ReadMail runs posted functions outside a turn. A connection calls it before
-// handling input, so that mail posted before the input was sent takes effect
-// first. Loop only.
+// ReadMail runs the functions queued by Post now, for at most about PassBudget, without
+// waiting for the loop's next pass. A connection calls it before handling input, so that
+// a function posted before the input was sent takes effect first. Loop only.
 func (l *Loop) ReadMail() {
 	if b := l.wakeState.Load(); b == stateScheduled || b == stateRunAgain { // otherwise there is no mail
 		l.readMail(l.clock.Now().Add(PassBudget))

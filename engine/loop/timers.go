@@ -18,17 +18,18 @@ type alarm struct {
 	set   func(wait time.Duration) // if not nil, it replaces timer
 }
 
-// BindAlarm lets the reactor, instead of Clock.AfterFunc, wake the loop for its timers.
-// set must arrange a call of Turn after wait, and each call of set replaces the one
-// before. Passing nil goes back to the clock, starting with the next timer. Loop only.
+// BindAlarm lets the reactor, which polls the sockets, instead of Clock.AfterFunc, wake
+// the loop for its timers. set must arrange a call of Turn after wait, and each call of
+// set replaces the one before. Passing nil goes back to the clock, starting with the next
+// timer. Loop only.
 func (l *Loop) BindAlarm(set func(wait time.Duration)) { l.alarm.set = set }
 
 // resetter is a Stopper that can be used again, as a time.Timer can.
 type resetter interface{ Reset(d time.Duration) bool }
 
-// Began returns when the loop was created. Distant timers are rounded up to multiples
-// of WheelTick from this time, so a caller that aligns its own timers in the same way
-// causes no extra wake-ups. Any goroutine.
+// Began returns when the loop was created. Timers more than 10 s away are rounded up to
+// multiples of WheelTick from this time, so a caller that aligns its own timers in the
+// same way causes no extra wake-ups. Any goroutine.
 func (l *Loop) Began() time.Time { return l.wheel.start }
 
 // Schedule sets t to fire at when (LOOP-3). Loop only.

@@ -11,9 +11,9 @@ const (
 	// enough for the delays of batched deliveries, and lets timers that are due close
 	// together share a wake-up.
 	TimerTick = 2 * time.Millisecond
-	// WheelTick is the resolution of timers that are further away, counted from
-	// Loop.Began. Heartbeats and idle timeouts therefore wake a loop at most 20
-	// times a second, however many connections it has.
+	// WheelTick is the resolution of timers that are more than 10 s away, counted from
+	// Loop.Began. Heartbeats and idle timeouts therefore wake a loop at most 20 times a
+	// second, however many connections it has.
 	WheelTick = 50 * time.Millisecond
 
 	// nearTimer is the longest wait that has the resolution of TimerTick. Beyond it,
@@ -21,14 +21,15 @@ const (
 	nearTimer = 10 * time.Second
 	// coarseTicks is WheelTick in ticks of the wheel.
 	coarseTicks = int64(WheelTick / TimerTick)
-	// wheelSlots makes one revolution of the wheel 25.6 s. It is a multiple of
-	// coarseTicks, so that distant timers fall into the same few slots in every
+	// wheelSlots is the number of slots in the timing wheel, one for each TimerTick,
+	// which makes one revolution 25.6 s. It is a multiple of coarseTicks, so that distant
+	// timers, which are rounded to WheelTick, fall into the same few slots in every
 	// revolution.
 	wheelSlots = 512 * coarseTicks
 )
 
-// Timer is one deadline on a loop's wheel. It is embedded in what it belongs
-// to; the zero value with Fire set is ready. Owned by the loop.
+// Timer is one deadline on an event loop's timing wheel. Embed it in the struct that it
+// belongs to; the zero value is ready once Fire is set. Owned by the loop.
 type Timer struct {
 	// Fire is called on the loop when the timer is due. It may schedule the
 	// timer again.

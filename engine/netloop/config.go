@@ -62,9 +62,10 @@ type Config struct {
 	// connections. If 0, it is derived.
 	Reserve int
 
-	// SendBufferBytes is the fixed send buffer of a stream, 16 KiB to 4 MiB, 0
-	// for 256 KiB. The kernel caps it at net.core.wmem_max and doubles it for its
-	// bookkeeping (socket(7), SO_SNDBUF).
+	// SendBufferBytes is the size of the kernel's send buffer for a connection that
+	// streams events, unless TuneWindows applies. It is 16 KiB to 4 MiB, or 0 for 256
+	// KiB. The kernel caps it at net.core.wmem_max and doubles it for its bookkeeping
+	// (socket(7), SO_SNDBUF).
 	SendBufferBytes int
 	// TuneWindows lets the kernel size the send buffer of a TCP connection that streams
 	// events, on Linux and macOS, so that readers with a long round-trip time get a large

@@ -211,9 +211,10 @@ func (c *conn) end(err error) {
 	c.h = nil
 }
 
-// reason returns the error for OnClose. why is the error that this package recorded,
-// and err is the reactor's. If neither the peer nor the handler closed the connection,
-// the server is stopping or the loop has died.
+// reason returns the error for OnClose. why is the error that this package recorded, and
+// takes precedence over err, which the socket poller reported. An orderly close by the
+// peer or the handler gives nil. If neither closed the connection and there is no error,
+// the result is ErrStopped if the server is stopping, and otherwise ErrLoopDied.
 func (c *conn) reason(why, err error) error {
 	switch {
 	case why != nil:

@@ -72,7 +72,8 @@ func forgetAddrs(g gnet.Conn) {
 
 // detach keeps c open after the peer's FIN if its handler has more to send, and reports
 // whether it did. gnet always closes its descriptor at a FIN, so c continues on a
-// duplicate of the descriptor, which only the writability watcher polls.
+// duplicate of the descriptor, which gnet does not know. Only the watcher, our own epoll
+// set for writability and hang-ups, polls it.
 func (c *conn) detach() bool {
 	if !c.outlivesInput() {
 		return false

@@ -34,9 +34,10 @@ func (s *Server) enablePausing() {
 	}
 }
 
-// epollSets reads /proc to map each polled descriptor to the epoll set that contains
-// it. It includes only entries whose events and data are what setReading registers, so
-// that resuming a paused connection restores its entry exactly.
+// epollSets reads /proc to map each polled descriptor to the epoll set that contains it.
+// It includes only entries whose event mask is readEvents and whose user data is the
+// descriptor. That is what setReading registers when it resumes a paused connection, so
+// resuming restores gnet's entry exactly.
 func epollSets() map[int]int {
 	sets := map[int]int{}
 	files, _ := os.ReadDir("/proc/self/fdinfo")

@@ -34,8 +34,9 @@ type reactorDriver struct {
 	epoll atomic.Pointer[int] // gnet's epoll set; nil if reads cannot pause
 }
 
-// execute asks the event loop for a turn, by writing to its wake-up socket. Before the
-// loops run it does nothing, since startLoops wakes each of them once. Any goroutine.
+// execute asks the event loop for a turn (one pass over posted functions, timers and
+// other queued work), by writing to its wake-up socket. Before the loops run it does
+// nothing, since startLoops wakes each of them once. Any goroutine.
 func (r *reactor) execute() error {
 	s := r.srv
 	s.wakeMu.RLock()
@@ -87,10 +88,10 @@ func (r *reactor) closeSoon() {
 }
 
 // Run implements gnet.Runnable and closes the connections that are marked for closing.
-// gnet runs such tasks after all the socket events of a poll. A turn runs as one of
-// those events, so closing there could leave later events pointing at a closed
-// connection. Run always returns nil, because a task's error could stop the reactor.
-// Loop only.
+// gnet runs such tasks after all the socket events of a poll. The loop's own pass over
+// its timers and queued work runs as one of those events, so closing there could leave
+// later events pointing at a closed connection. Run always returns nil, because a task's
+// error could stop the reactor. Loop only.
 func (r *reactor) Run(context.Context) error {
 	r.closing = false
 	r.closeSome()

@@ -27,9 +27,10 @@ const (
 	minSlots, maxSlots = 2, 64
 	minOther, maxOther = 8, 256
 
-	// loopDescriptors are what one event loop holds: its epoll set, its
-	// eventfd and both ends of the wake-up socket. The net driver needs none of
-	// these, but has the same caps.
+	// loopDescriptors are what one event loop holds: its epoll set, its eventfd and both
+	// ends of the wake-up socket. The portable implementation, which uses package net
+	// instead of gnet, needs none of these, but reserves them too, so that its connection
+	// cap is the same.
 	loopDescriptors = 4
 	// ownDescriptors are the watcher's epoll set and eventfd and the spare.
 	ownDescriptors = 3
@@ -37,7 +38,9 @@ const (
 
 // deriveLimits computes the connection cap from the descriptor limit and the number of
 // descriptors already open. The number reserved for other uses grows with the limit, but
-// only up to maxSlots and maxOther, so all further descriptors go to connections.
+// only up to fixed bounds, so all further descriptors go to connections. cfg.Reserve, if
+// set, replaces that number, and cfg.MaxConns can lower the cap. It fails if the limit
+// leaves no connection, or fewer than cfg.MaxConns.
 func deriveLimits(limit uint64, open int, cfg *Config) (Limits, error) {
 	n := int(min(limit, math.MaxInt32))
 	l := Limits{Descriptors: n, Reserve: cfg.Reserve, slots: min(max(n/32, minSlots), maxSlots)}

@@ -86,10 +86,10 @@ func one(ln net.Listener, err error) ([]net.Listener, error) {
 	return []net.Listener{ln}, nil
 }
 
-// listenTCP opens a plain listener: SO_REUSEADDR, which net sets, and never
-// SO_REUSEPORT, so that a second live copy is refused. Accepted sockets get
-// TCP_NODELAY from net. Multipath TCP is off: its sockets know neither SIOCOUTQ
-// nor all options.
+// listenTCP opens a TCP listener. It has SO_REUSEADDR, which package net sets, but never
+// SO_REUSEPORT, so that a second running relay cannot bind the same port. Package net
+// sets TCP_NODELAY on accepted sockets. Multipath TCP is off, because its sockets support
+// neither SIOCOUTQ (the length of the send queue) nor all socket options.
 func listenTCP(host, port string) (net.Listener, error) {
 	lc := listenConfig()
 	lc.SetMultipathTCP(false)

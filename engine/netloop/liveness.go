@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// A loop counts as dead if it finishes no turn during livenessChecks checks in a row. A
-// healthy turn takes a millisecond, so this leaves a wide margin. Counting checks
-// instead of elapsed time keeps a suspended process from looking hung.
+// An event loop counts as dead if it finishes no turn (one pass over its timers and
+// queued work) during livenessChecks checks in a row. Each check wakes it. A healthy turn
+// takes a millisecond, so this leaves a wide margin. Counting checks instead of elapsed
+// time keeps a suspended process from looking hung.
 const (
 	livenessEvery  = time.Second
 	livenessChecks = 10

@@ -115,9 +115,10 @@ func (c *conn) read() {
 	c.r.notify(c) // more input, a FIN or a reset may have come with the same edge
 }
 
-// setReading stops or resumes the reads of c. Stopping needs no action, because examine
-// checks c.input. Resuming queues c, because input that arrived during the pause will
-// not be reported again.
+// setReading stops or resumes the reads of c. Stopping needs no action, because the loop
+// checks for a pause before each read (see examine). Resuming queues c for the loop to
+// read, because the runtime's poller will not report input again that arrived during the
+// pause.
 func (c *conn) setReading(on bool) {
 	if on {
 		c.r.notify(c)

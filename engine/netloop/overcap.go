@@ -26,10 +26,10 @@ const (
 	acceptorWait = 500 * time.Millisecond
 )
 
-// RefusalFunc returns the whole response to a connection that is not served.
-// input is what the client sent in time, normally a request head. atCap is true
-// at the connection cap and false when the process is out of descriptors. It is
-// called on any goroutine.
+// RefusalFunc returns the whole response to a connection that is not served. input is
+// what the client sent in time, normally a request head. atCap is true at the connection
+// cap or while Server.RefuseNew is on, and false when the process is out of descriptors.
+// It is called on any goroutine.
 type RefusalFunc func(input []byte, atCap bool) []byte
 
 // SetRefusal makes the server read the request head of a connection that it

@@ -162,10 +162,11 @@ func (l *lingerers) stop() {
 	l.wait.Wait()
 }
 
-// prepareClose prepares an orderly close: input that nobody will read is discarded,
-// since closing with unread input sends a RST and drops what the kernel has yet
-// to send (RFC 1122, 4.2.2.13). When the peer is still sending, the socket
-// lingers. Loop only, before the reactor closes the descriptor.
+// prepareClose prepares an orderly close: input that nobody will read is discarded, since
+// closing with unread input sends a RST and drops what the kernel has yet to send (RFC
+// 1122, 4.2.2.13). If there was input and the peer has not finished sending, a duplicate
+// of the descriptor stays open briefly to discard the rest. Loop only, before c's
+// descriptor is closed.
 func (s *Server) prepareClose(c *conn) {
 	n, finished := discardInput(c.fd, c.r.discardBuffer(), arrivedBytes)
 	if finished || n == 0 {

@@ -159,10 +159,10 @@ func addrsOf(lns []net.Listener) []net.Addr {
 	return addrs
 }
 
-// Serve accepts and serves connections until Stop has ended, then returns nil,
-// or Stop's error when its context ended first. It returns a non-nil error as
-// soon as a loop died or hangs; the process cannot keep serving then, though
-// Stop may still be called to close what can be closed.
+// Serve accepts and serves connections until Stop has finished, and then returns nil. If
+// the context given to Stop ends first, Serve returns that context's error. It returns a
+// non-nil error as soon as an event loop dies or hangs; the process cannot keep serving
+// then, though Stop may still be called to close what can be closed.
 func (s *Server) Serve() error {
 	if err := s.start(); err != nil {
 		return err
@@ -246,9 +246,9 @@ func (s *Server) end(err error) bool {
 	return true
 }
 
-// StopAccepting closes the listeners for good (R460). Connections that the
-// kernel holds but nobody accepted are reset by it, unless another process
-// also holds the socket; established ones stay.
+// StopAccepting closes the listeners for good (R460). The kernel resets the connections
+// that still wait to be accepted, unless another process also has the listening socket
+// open. Accepted connections stay open.
 func (s *Server) StopAccepting() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

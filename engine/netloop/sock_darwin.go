@@ -15,9 +15,10 @@ func unackedBytes(fd int) int {
 	return n
 }
 
-// limitUnsent makes a socket unwritable while so many bytes are unsent, and reports
-// whether it could. It fails for a Unix socket, which has no window. Unlike Linux, macOS
-// may still accept a write then, up to the buffer that it has chosen.
+// limitUnsent makes a socket unwritable while its unsent data exceeds the given number of
+// bytes (TCP_NOTSENT_LOWAT), and reports whether it could. It fails for a Unix socket,
+// which has no TCP window. Unlike Linux, macOS may still accept a write beyond the limit,
+// up to the buffer that it has chosen.
 func limitUnsent(fd, bytes int) bool {
 	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) == nil
 }

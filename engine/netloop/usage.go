@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// awakeGap is the longest gap between two of the reactor's callbacks that still counts
-// as busy time. The reactor polls and reads in such gaps, where we cannot time it. A
-// longer gap is assumed to be sleep.
+// awakeGap is the longest gap between two callbacks from the socket poller that still
+// counts as busy time of the event loop. The poller polls and reads in such gaps, where
+// we cannot time it. A longer gap is assumed to be sleep.
 const awakeGap = 15 * time.Microsecond
 
 var meterOrigin = time.Now()

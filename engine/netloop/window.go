@@ -33,9 +33,10 @@ const (
 	// windowStepBytes is how much is charged beyond a window's current size, so that
 	// the window can grow for a while without another system call.
 	windowStepBytes = 256 << 10
-	// minPieceBytes is how much one write may pass to the kernel even if the stream is
-	// due to measure its send memory after fewer bytes. The kernel overshoots a send
-	// buffer of fixed size by the same amount.
+	// minPieceBytes is how much one write may always pass to the kernel. A stream's
+	// writes are otherwise cut at the point where it must next measure its socket's
+	// memory for the budget Config.Windows. The kernel overshoots a send buffer of fixed
+	// size by the same amount.
 	minPieceBytes = 64 << 10
 	// windowCheck is how often a charged window is measured again, so that an idle
 	// stream returns its charge to the budget.
@@ -193,10 +194,11 @@ func (c *conn) forgetWindow(w *window) {
 	delete(c.r.windows, c)
 }
 
-// closeWindow releases the memory charge of a connection that is about to be closed.
-// After an orderly close the kernel keeps sending, but the socket can no longer be
-// measured. So the memory that it holds now stays charged for orphanTime, which is how
-// long the kernel is told to wait for a silent peer.
+// closeWindow returns to the budget Config.Windows what was charged for the send buffer
+// of a connection that is about to be closed. After an abort it does so at once. After an
+// orderly close the kernel keeps sending, but the socket can no longer be measured. So
+// the memory that it holds now stays charged for orphanTime, which is how long the kernel
+// is told to wait for a silent peer.
 func (c *conn) closeWindow() {
 	w := c.r.windows[c]
 	if w == nil {

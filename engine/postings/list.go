@@ -6,8 +6,9 @@ import "slices"
 // takes to fetch one event and test it against a filter.
 const lookupsPerTest = 16
 
-// List holds the postings of one block: for each key, the offsets of the events
-// that have it. It is immutable and refers to no event. Any goroutine.
+// List is an inverted index of one block of events: for each search key (a hash by which
+// filters find an event), it lists the offsets within the block of the events that have
+// that key. It is immutable and refers to no event. Any goroutine.
 type List struct {
 	keys    keyTable
 	starts  []uint32 // key number n has offsets[starts[n]:starts[n+1]]
@@ -22,9 +23,10 @@ func (l *List) Bytes() int {
 	return header + 8*cap(l.keys.keys) + 4*(cap(l.keys.slots)+cap(l.starts)) + 2*(cap(l.offsets)+cap(l.unkeyed))
 }
 
-// Select appends to dst the offsets, not below from, of the events that a filter
-// may match: ascending, and each once. candidates are the filter's sets of keys.
-// A matching event has a key from each set, so the rarest set is enough.
+// Select appends to dst the offsets, not below from, of the events that a filter may
+// match: ascending, and each once. candidates describes the filter as sets of search keys
+// (hashes that events are indexed under). A matching event has a key from each set, so it
+// is enough to use the set that selects the fewest events.
 //
 // If served is false, nothing is appended and the reader must test every event:
 // the filter has no sets, or so many keys that testing is cheaper.
@@ -51,10 +53,10 @@ func (l *List) Select(dst []uint16, candidates [][]uint64, from int) (offsets []
 	return dst, true
 }
 
-// rarest returns the set of keys that selects the fewest events. It counts the set with
-// the fewest keys first, and skips any set whose lookups would cost more than testing
-// the events found so far. ok is false if even the first set costs more than testing
-// every event.
+// rarest returns, of a filter's sets of search keys, the one that selects the fewest
+// events. It starts with the set that has the fewest keys, and skips any set whose
+// lookups would cost more than testing the events of the best set so far against the
+// filter. ok is false if even the first set costs more than testing every event.
 func (l *List) rarest(sets [][]uint64) (keys []uint64, ok bool) {
 	shortest := 0
 	for i := range sets {

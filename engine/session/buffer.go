@@ -23,8 +23,9 @@ type buffer struct {
 	written, created stream.Pos
 
 	// prior is the highest sequence that the session had reached when it was last
-	// evicted, if Buffers.dropped still remembered that when this buffer was created. A
-	// replay that ends before this buffer's first entry uses it to detect a gap.
+	// evicted, if Buffers.dropped, the list of evicted sessions, still remembered that
+	// when this buffer was created. A replay that covers only log positions from before
+	// this buffer was created reports a gap if it resumes below prior.
 	prior    stream.Sequence
 	hasPrior bool
 
@@ -62,9 +63,10 @@ func newBuffer(name string, seq stream.Sequence) *buffer {
 
 func (s *buffer) size() size { return size{s.order.count, s.bytes} }
 
-// put inserts e, which must be in the log, and reports whether it did. It skips
-// a duplicate key (R161) and an entry that would be the lowest of a full buffer
-// (R163).
+// put inserts e, which must already be appended to the log, and reports whether it did.
+// It skips e if an entry with the same deduplication key is buffered (R161), or if the
+// buffer has limit entries and e's sequence is below all of theirs (R163). Otherwise a
+// full buffer drops its lowest entry to make room.
 func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 	if s.order.count >= limit {
 		if limit == 0 || e.Less(s.order.first().entry.Sequence) {

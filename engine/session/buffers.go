@@ -14,10 +14,10 @@ import (
 // in 64.
 const Shards = 64
 
-// SlotBytes is what a buffer keeps per held entry on top of the entry: its
-// slot and its key in the dedupe set. Measured 53 bytes in a full buffer of
-// 10,000 filled in order, 66 in one filled at random, 76 in buffers of 100
-// (BenchmarkRetained).
+// SlotBytes is the memory that a buffer needs for each entry besides the entry itself: a
+// slot in the sorted list, and a key in the set that detects duplicates.
+// BenchmarkRetained measured 53 bytes in a full buffer of 10,000 entries filled in order,
+// 66 in one filled at random, and 76 in buffers of 100.
 const SlotBytes = 64
 
 // maxSlackBytes limits how far below the byte limit a trim goes. Trimming a little
@@ -42,10 +42,10 @@ type Config struct {
 	// Bytes bounds what all buffers retain together (R175), each entry counted
 	// as its SizeBytes plus SlotBytes. Zero is no bound.
 	Bytes int64
-	// Gradual keeps most sessions intact when more than Sessions are written in
-	// rotation, by repeatedly evicting the same few. Without it, the least recently
-	// written session is always evicted. In a rotation that is the session which is
-	// written next, so every session would lose its entries.
+	// Gradual keeps most sessions intact when more than Config.Sessions of them are
+	// written in rotation, by repeatedly evicting the same few. Without it, the least
+	// recently written session is always evicted. In a rotation that is the session which
+	// is written next, so every session would lose its entries.
 	Gradual bool
 }
 
@@ -55,9 +55,9 @@ type Outcome struct {
 	Evicted  bool // another session was evicted to make room
 	Returned bool // the entry's session had been evicted before
 	Trimmed  int  // entries of any session that were dropped for Config.Bytes
-	// Conflicts is 0 unless the session already holds the entry's key with a different
-	// sequence or content. Then it is the number of such conflicting entries that the
-	// session has received, including this one.
+	// Conflicts is 0 unless the session already holds the entry's deduplication key with
+	// a different sequence or content. Then it is the number of such conflicting entries
+	// that the session has received, including this one.
 	Conflicts int
 }
 
@@ -135,10 +135,11 @@ func New(cfg Config, log *stream.Log) *Buffers {
 	return b
 }
 
-// Put appends e to the log (R190), refreshes its session's recency and buffers
-// e unless key is already held (R161), all atomically for readers (SESSION-1).
-// It returns false if e was not buffered: it is a duplicate, it would be the
-// lowest entry of a full buffer (R163), or EventsPerSession is zero.
+// Put appends e to the log (R190), marks its session as the most recently written, and
+// buffers e unless the session has an entry with the same deduplication key (R161).
+// Readers see all of this as one atomic step (SESSION-1). It returns false if e was not
+// buffered: it is a duplicate, it would be the lowest entry of a full buffer (R163), or
+// EventsPerSession is zero.
 //
 // A new session may evict the least recently written one (R164). Above the byte
 // limit, Put trims the lowest entries of the least recently written sessions

@@ -35,8 +35,8 @@ func (b *Buffers) makeRoomLocked(returned bool, written stream.Pos) {
 // replacing each other, and the rest keep their entries.
 //
 // It declines if the least recently written session is the better victim: if that holds
-// fewer entries, or has been idle since before log position written and so has probably
-// finished. The caller holds evict.
+// fewer entries, or has probably finished, because it has been idle since before written,
+// the log position of the incoming session's previous write. The caller holds evict.
 func (b *Buffers) dropLastReturnedLocked(list int, written stream.Pos) bool {
 	s := b.lastReturned
 	if s == nil || (list == everySession && b.protectsLocked(s)) {

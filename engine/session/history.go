@@ -2,18 +2,19 @@ package session
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// historyFactor times Config.Sessions is how many evicted sessions one generation of
-// the history remembers, over all shards. There are two generations. With a limit of
-// 500 sessions and the longest names allowed, 1,024 bytes, they take about 4 MB.
+// historyFactor times Config.Sessions is how many evicted sessions one generation of the
+// eviction history (type history) remembers, over all shards. There are two generations.
+// With a limit of 500 sessions and the longest names allowed, 1,024 bytes, they take
+// about 4 MB.
 const historyFactor = 4
 
 // history remembers when the evicted sessions of a shard were last written. New names
 // go into the young generation. When that is full, it replaces the old one.
 //
-// Buffers.dropped also lists evicted sessions, but the contract fixes its size. The
-// history is larger, because a session must be recognised when it returns even if
-// several times Config.Sessions are in use. Changing it needs both evict and the
-// shard's lock.
+// Buffers.dropped also lists evicted sessions, but R170 fixes its size at
+// Config.Sessions. The history is larger, because a session must be recognised when it
+// returns even if several times Config.Sessions are in use. Changing the history needs
+// both the lock Buffers.evict and the shard's lock.
 type history struct {
 	young, old map[string]eviction
 	forgotten  stream.Pos // the latest write of a session that is in neither

@@ -29,10 +29,11 @@ const (
 	indexIdle = 30 * time.Second
 )
 
-// index is an inverted index of the buffered entries, in blocks of log positions.
-// Package postings has the design. Readers build it and writers never update it, so a
-// block may list entries that have since been dropped (SESSION-7). Between its steps a
-// reader keeps only a log position, so blocks may be freed at any time.
+// index is an inverted index of the buffered entries, in blocks of log positions. It lets
+// a reader with a filter skip entries that cannot match; see package postings. Readers
+// build it and writers never update it, so a block may list entries that have since been
+// dropped (SESSION-7). Between its steps a reader keeps only a log position, so blocks
+// may be freed at any time.
 type index struct {
 	mu sync.Mutex
 
@@ -82,8 +83,9 @@ type builder struct {
 }
 
 // IndexBytes returns the memory of the index that readers with filters have built. The
-// index stops growing at half of Bytes, and is freed within a minute of its last use.
-// Any goroutine.
+// index stops growing at half the size of the buffered entries (Buffers.Bytes) or at
+// minIndexBytes, whichever is more, and is freed within a minute of its last use. Any
+// goroutine.
 func (b *Buffers) IndexBytes() int64 { return b.index.bytes.Load() }
 
 // TrimIndexTo frees the oldest blocks of the index until IndexBytes is at most bytes.
@@ -98,9 +100,10 @@ func (b *Buffers) TrimIndexTo(bytes int64) {
 	}
 }
 
-// searchStep advances the search s past one block of the index or, if that block does
-// not exist yet, does part of the work of building it. It returns the cost, in the
-// units of Step.Scanned.
+// searchStep advances the search s past one block of the index or, if that block does not
+// exist yet, does part of the work of building it. If the index is full, it treats all
+// entries of the unindexed range as possible matches instead. It returns the cost, as a
+// number of items examined (see Step.Scanned).
 func (x *index) searchStep(s *Search) (scanned int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

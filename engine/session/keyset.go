@@ -5,9 +5,10 @@ import "encoding/binary"
 // minKeySlots is the smallest table of a key set that is not empty.
 const minKeySlots = 8
 
-// keySet is a power-of-two hash table with linear probing, at most three
-// quarters full. Removal shifts keys back instead of leaving tombstones. Unlike
-// a Go map, it allocates nothing for a sliding window and shrinks with the set.
+// keySet holds the deduplication keys of a session's entries. It is a hash table with
+// linear probing, whose size is a power of two, and which is at most three quarters full.
+// Removal shifts keys back instead of leaving tombstones. Unlike a Go map, it allocates
+// nothing while new keys replace old ones at the same rate, and it shrinks with the set.
 type keySet struct {
 	table []Key // the zero key marks a free slot
 	count int   // keys in table

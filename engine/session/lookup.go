@@ -39,9 +39,9 @@ func (b *Buffers) Entry(session string, seq stream.Sequence) *stream.Entry {
 	return nil
 }
 
-// Contains reports whether one of a session's limit highest entries matches, and
-// how many it tried. match runs under a lock and must not use the buffers. Any
-// goroutine.
+// Contains reports whether match accepts one of a session's buffered events, and how many
+// it tried. It tries at most limit events, from the highest sequence down. match runs
+// under a lock and must not use the buffers. Any goroutine.
 func (b *Buffers) Contains(session string, limit int, match func(stream.Event) bool) (found bool, tried int) {
 	sh := b.shard(session)
 	sh.mu.Lock()

@@ -38,9 +38,10 @@ func (b *Buffers) ExpectRewinds() { b.rewinds.Store(true) }
 
 // skipsAfterUnknown reports whether a reader that resumes after the sequence after may
 // have missed entries: the buffer has no entry at after, and next, the first entry to
-// replay, does not directly follow it. There are two exceptions: the session normally
-// skips sequence numbers, or next begins a new epoch and after is s.floor, the sequence
-// after which the buffer is known to be complete.
+// replay, does not directly follow it. It is false, though, if after.Seq is negative, if
+// the session normally skips sequence numbers, or if next begins a new epoch (the
+// numbering restarts at 0) and after is s.floor, the sequence after which the buffer is
+// known to be complete.
 func (s *buffer) skipsAfterUnknown(after, next stream.Sequence) bool {
 	for range s.order.equal(after) {
 		return false
@@ -66,11 +67,11 @@ func (b *Buffers) NoteSparseLog(at stream.Pos) {
 	}
 }
 
-// loss tracks where a session may have a hole after NoteLoss, which does not say which
-// sessions lost entries. Entries with consecutive sequence numbers do not prove that
-// this session was spared, since the publisher may be resending old ones. So the loss
-// stays pending until the session skips a number. That skip is attributed to the loss,
-// and later skips to the publisher.
+// loss tracks where a session may be missing entries. Buffers.NoteLoss reports that
+// entries were lost, but not which sessions they belonged to. Entries with consecutive
+// sequence numbers do not prove that this session was spared, since the publisher may be
+// resending old ones. So the loss stays pending until the session skips a number. That
+// skip is attributed to the loss, and later skips to the publisher.
 type loss struct {
 	since   stream.Pos      // of the first loss, or 0
 	pending stream.Pos      // of the last loss, or 0 after a skip
@@ -92,9 +93,9 @@ func (b *Buffers) inheritLoss(s *buffer, e *stream.Entry, past eviction, returne
 
 // settleLoss handles a pending loss: NoteLoss has reported lost entries, and it is not
 // yet known whether they were this session's. If e skips a sequence number, that skip is
-// attributed to the loss, which is then no longer pending. The first entry of a new epoch
-// counts as a skip only if it is the session's first entry after the loss. Call it just
-// before e is inserted.
+// attributed to the loss, which is then no longer pending. The first entry of a new
+// epoch, where the numbering restarts at 0, counts as a skip only if it is the session's
+// first entry after the loss. Call it just before e is inserted.
 func (s *buffer) settleLoss(e *stream.Entry) {
 	if s.loss.pending == 0 || !s.highest().Next().Less(e.Sequence) {
 		return

@@ -76,9 +76,10 @@ type cursor struct {
 	wanted   []span // what is left to read, if narrowed
 }
 
-// Merge begins a replay of the held entries with from <= Pos < before, of the
-// given sessions or, if there are none, of all. from is at least 1, before at
-// most the log's Next. Any goroutine.
+// Merge begins a replay of the buffered entries with from <= Pos < before, in their order
+// of arrival. It covers the given sessions, or all sessions if none are given. from must
+// be at least 1, and before at most the log's next position (stream.Log.Next). Any
+// goroutine.
 func (b *Buffers) Merge(from, before stream.Pos, sessions []string) *Merge {
 	return MergeAll([]*Buffers{b}, from, before, sessions)
 }
@@ -114,7 +115,8 @@ func (m *Merge) Include(session string) {
 	}
 }
 
-// Next does a bounded amount of work, and returns false when the merge is finished.
+// Next does a bounded amount of work, which yields an entry, a gap (a notice that a
+// session is missing entries) or neither. It returns false when the merge is finished.
 // Gaps that exist at the start are reported before the first entry. If entries are
 // dropped during the merge, that gap is reported before the session's next entry.
 func (m *Merge) Next() (step Step, ok bool) {

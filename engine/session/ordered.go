@@ -8,8 +8,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// chunkSlots is how many slots a chunk has at most. An insert out of order
-// moves at most one chunk, 6 KiB; a list of 10,000 has 40 to 80 chunks.
+// chunkSlots is the most entries in one chunk of a session's sorted list. An insert out
+// of order moves the slots of at most one chunk, 6 KiB. A list of 10,000 entries has 40
+// to 80 chunks.
 const chunkSlots = 256
 
 // firstSlots is the initial capacity of a session's first chunk, which doubles as it
@@ -41,10 +42,10 @@ func (p point) below(e *stream.Entry) bool {
 	return false
 }
 
-// ordered is a chunked list of slots sorted by (Sequence, Pos) (SESSION-2).
-// Search is binary, appending and removing the first slot take constant time,
-// and any other insert moves at most one chunk. A single slice would move
-// entirely for each event of a descending batch (R470).
+// ordered is the list of a session's entries, one to a slot, sorted by (Sequence, Pos)
+// (SESSION-2) and stored in chunks. Search is binary, appending and removing the first
+// slot take constant time, and any other insert moves at most one chunk. With a single
+// slice, each event of a batch in descending order would move all the others (R470).
 type ordered struct {
 	chunks []*chunk // none is empty
 	// tail is the last chunk, and top the sort key of its last slot. They are cached

@@ -23,13 +23,15 @@ type Replay struct {
 }
 
 // Start begins a replay of the session's entries with Sequence > after (R165) and Pos <
-// before. before must not exceed the log's Next. A negative after.Seq means the start
-// of its epoch, and never reports a gap (R168).
+// before. before must not exceed the log's Next. A negative after.Seq means the start of
+// the epoch after.Epoch (a run of sequence numbers that counts from 0), and no gap is
+// then reported (R168).
 //
 // exhausted reports a gap: an entry that follows after is no longer held. earliest is
-// then the first sequence still available, to tell the consumer (R166, R167; R170 for
-// an evicted session). A session that is unknown, or was created at Pos >= before,
-// yields no entries and reports a gap, with earliest directly following after (R169).
+// then the first sequence still available, to tell the consumer (R166, R167; R170 for an
+// evicted session). A session that is unknown, or was created at Pos >= before, yields no
+// entries. Unless it is remembered as evicted, it reports a gap, with earliest directly
+// following after (R169).
 //
 // Call Start right after reading before from the log (R192). If it is called later,
 // newer entries may have pushed out older ones. The replay then delivers what remains.
@@ -73,7 +75,7 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 // session without a buffer, and if so the sequence at which the gap ends. If the session
 // is known to have been evicted, there is a gap unless the reader has already seen its
 // highest sequence (R170). An unknown session may have lost anything, so there is a gap
-// (R169).
+// (R169). A negative after.Seq never has a gap.
 func lost(after, highest stream.Sequence, known bool) (bool, stream.Sequence) {
 	switch {
 	case after.Seq < 0, known && !after.Less(highest):
@@ -84,9 +86,9 @@ func lost(after, highest stream.Sequence, known bool) (bool, stream.Sequence) {
 	return true, highest.Next()
 }
 
-// Next appends the replay's next entries to dst. It appends at least one if any is
-// left, and otherwise stays within maxEntries and maxBytes of base frames. done reports
-// that the replay is finished, on this and all later calls.
+// Next appends the replay's next entries to dst. It appends at least one if any is left,
+// and otherwise stays within maxEntries and maxBytes, counting the length of each entry's
+// Base. done reports that the replay is finished, on this and all later calls.
 //
 // gap reports that undelivered entries were trimmed or evicted since the last call
 // (R423), even if the session has been recreated. The caller should then send resumeAt

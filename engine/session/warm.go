@@ -10,8 +10,9 @@ const (
 	// WarmEntries is how many entries Warm looks at. It tracks them in the bits of a
 	// uint64.
 	WarmEntries = 64
-	// warmAbove is the number of entries up to which Warm skips a buffer. The key set
-	// of such a buffer takes at most 16 KiB, so prefetching it gains too little.
+	// warmAbove is the size, in entries, that a buffer must exceed for Warm to prefetch
+	// its memory. The table of deduplication keys of a smaller buffer takes at most 16
+	// KiB, so prefetching it gains too little.
 	warmAbove = 768
 )
 
@@ -19,8 +20,8 @@ const (
 // should follow at once. It changes nothing. Any goroutine.
 //
 // An insert into a large buffer misses the processor's cache three times: for its own
-// key, for the entry that it pushes out, and for that entry's key. Warm reads all of
-// these for a session in one loop, so that the cache misses overlap.
+// deduplication key, for the entry that it pushes out, and for that entry's key. Warm
+// reads all of these for a session in one loop, so that the cache misses overlap.
 func (b *Buffers) Warm(entries []*stream.Entry, keys []Key) {
 	entries = entries[:min(len(entries), WarmEntries)]
 	var group [WarmEntries]Key

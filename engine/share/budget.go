@@ -52,10 +52,10 @@ func (b *Budget) take(a *Account, n int64) bool {
 // Give returns n bytes that Take reserved.
 func (b *Budget) Give(n int64) { b.used.Add(-n) }
 
-// Account tracks the bytes that one holder has reserved in a Budget. Checking for room
-// and reserving are separate steps, so concurrent callers may all see the same free
-// room. HasRoom followed by Charge can therefore exceed the limit, whereas Take never
-// does.
+// Account tracks the bytes that one holder, such as a tenant, has reserved in a Budget.
+// Checking for room and reserving are separate steps, so concurrent callers may all see
+// the same free room. HasRoom followed by Charge can therefore exceed the limit, whereas
+// Take never does.
 type Account struct {
 	budget *Budget
 	holder string

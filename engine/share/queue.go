@@ -26,12 +26,14 @@ func (q *Queue[T]) Push(f *Flow, cost int64, item T) {
 	heap.Push(&q.items, dueItem[T]{f.paidUntil, q.pushed, item})
 }
 
-// Charge adds cost to f without queueing an item: for work that bypassed the queue, or
-// whose cost was not known at Push. It delays the items that f pushes later.
+// Charge adds cost to the flow f (one tenant's items) without queueing an item: for work
+// that bypassed the queue, or whose cost was not known at Push. It delays the items that
+// f pushes later.
 func (q *Queue[T]) Charge(f *Flow, cost int64) { f.paidUntil = max(f.paidUntil, q.now) + cost }
 
-// Lead returns how far f's virtual finish time is ahead of the item popped last, which
-// is how much more than its fair share f has used or queued.
+// Lead returns how much more than its fair share the flow f (one tenant's items) has used
+// or queued, in units of cost. That is how far its virtual finish time (see Queue) is
+// ahead of that of the item popped last, or 0.
 func (q *Queue[T]) Lead(f *Flow) int64 { return max(f.paidUntil-q.now, 0) }
 
 // Pop takes the item that is due first. The queue must not be empty.

@@ -8,15 +8,16 @@ import (
 )
 
 const (
-	// Slice is how long work runs before Yield lets other holders go first. It bounds
-	// the wait for a slot, and is long enough to make the cost of a switch negligible.
+	// Slice is how long work may occupy one of the execution slots of a Turns before
+	// Yield lets other tenants' work go first. It bounds the wait for a slot, and is long
+	// enough to make the cost of a switch negligible.
 	Slice = 2 * time.Millisecond
 	// maxSuspended bounds how many pieces of work may be paused in Yield, because each
 	// keeps its goroutine and memory.
 	maxSuspended = 16
-	// A holder counts as heavy when it has worked for heavyUse within usePeriod, a
-	// tenth of a slot. Only heavy holders are reported as throttled (see NewTurns), so
-	// that an ordinary short wait is not.
+	// A holder (tenant) counts as heavy when it has worked for heavyUse within usePeriod,
+	// which is a tenth of one execution slot's time. Only heavy holders are reported as
+	// throttled (see NewTurns), so that an ordinary short wait is not.
 	heavyUse  = 100 * time.Millisecond
 	usePeriod = time.Second
 	// forgetAfter is how long an idle holder is remembered, together with the time
@@ -66,10 +67,10 @@ type Turn struct {
 	began  time.Time     // when it last got a slot
 }
 
-// NewTurns returns a Turns with the given number of slots. held, which may be nil, is
-// called with the name of a holder that is being throttled: it has recently used much
-// time, and had to wait for a holder that used less. held must not block or call the
-// Turns.
+// NewTurns returns a Turns that runs at most slots pieces of work at a time. held, which
+// may be nil, is called with the name of a holder (tenant) that is being throttled: it
+// has recently used much time, and had to wait for a holder that used less. held must not
+// block or call the Turns.
 func NewTurns(slots int, held func(holder string)) *Turns {
 	return &Turns{slots: slots, held: held, holders: map[string]*holder{}}
 }
@@ -96,10 +97,12 @@ func (t *Turns) Waiting(name string) int {
 	return 0
 }
 
-// Yield gives up the slot if the work has run for a Slice, so that holders that have
-// used less time go first, and returns when the work has a slot again. Otherwise it
-// only reads the clock. Long work should call it often, but never while holding a lock
-// that another holder's work may need. It does nothing on a nil Turn.
+// Yield gives up the work's execution slot if the work has run for a Slice, so that
+// holders (tenants) that have used less time go first, and returns when the work has a
+// slot again. Before a Slice has passed, it only reads the clock. The work keeps its slot
+// if maxSuspended others are paused already. Long work should call it often, but never
+// while holding a lock that another holder's work may need. It does nothing on a nil
+// Turn.
 func (turn *Turn) Yield() {
 	if turn == nil || time.Since(turn.began) < Slice {
 		return
@@ -162,8 +165,9 @@ func (t *Turns) passOnLocked(turn *Turn) (next *Turn) {
 	return next
 }
 
-// chargeLocked charges a holder for the time since its work got the slot. If no other
-// work was running or waiting, that time does not move the holder back in the queue.
+// chargeLocked charges the holder (tenant) of the work turn for the time since that work
+// got its execution slot. If no other work was running or waiting, that time does not
+// move the holder back in the queue.
 func (t *Turns) chargeLocked(turn *Turn) {
 	h, now := turn.holder, time.Now()
 	took := now.Sub(turn.began)
@@ -235,9 +239,9 @@ func (turn *Turn) start() {
 	}
 }
 
-// run executes work that was submitted with Go. If the slot then passes to more such
-// work, it runs that on the same goroutine, because a new goroutine would have to grow
-// its stack again.
+// run executes work that was submitted with Turns.Go. If its execution slot then passes
+// to other work from Turns.Go that has not begun, it runs that on the same goroutine,
+// because a new goroutine would have to grow its stack again.
 func (turn *Turn) run() {
 	for turn != nil && turn.work != nil {
 		work := turn.work
