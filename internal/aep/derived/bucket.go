@@ -16,10 +16,10 @@ import (
 // maxSyncTries bounds how often one sync begins again because another node wrote first.
 const maxSyncTries = 3
 
-// readWholeBucket reads all of the bucket into d.view at the start of a recovery. It returns
-// the bucket, or nil if there is none or the read failed. The recovery goes on either way: the
-// next sync brings what is missing, and until then the totals may report a later "complete
-// since" time. The caller holds bucketMu.
+// readWholeBucket reads all of the cluster's key-value bucket, which holds the usage totals, into
+// d.view at the start of a recovery. It returns the bucket, or nil if there is none or the read
+// failed. The recovery goes on either way: the next sync brings what is missing, and until then the
+// totals may report a later "complete since" time. The caller holds bucketMu.
 func (d *State) readWholeBucket(ctx context.Context, bucket history.Bucket) history.Bucket {
 	if bucket == nil {
 		return nil
@@ -32,12 +32,13 @@ func (d *State) readWholeBucket(ctx context.Context, bucket history.Bucket) hist
 	return bucket
 }
 
-// openBucket loads the totals of the bucket that readWholeBucket has returned.
+// openBucket merges into memory the usage totals that readWholeBucket has read from the cluster's
+// key-value bucket. It does nothing if bucket is nil.
 //
-// leavesLog says that the totals in memory include events of a log that has been replaced. They
-// are then written to the bucket at once. The new log's checkpoint will have their sums but not
-// the receipts that detect resends, so a node that started from the checkpoint alone would
-// count the adapters' resends again.
+// leavesLog says that the totals in memory include events of a history that has been replaced. They
+// are then written to the bucket at once. The new history's checkpoint will have their sums but not
+// the per-session records that detect resent events (receipts), so a node that started from the
+// checkpoint alone would count again the events that agents' adapters resend.
 func (d *State) openBucket(ctx context.Context, bucket history.Bucket, log history.State, leavesLog bool) (loaded usage.Loaded) {
 	if bucket == nil {
 		return loaded
@@ -53,8 +54,9 @@ func (d *State) openBucket(ctx context.Context, bucket history.Bucket, log histo
 	return loaded
 }
 
-// ShareErasures writes to the cluster's bucket, if there is one, each erasure of a fleet that
-// the journal knows and the bucket lacks. Any goroutine may call it.
+// ShareErasures writes to the cluster's key-value bucket, if there is one, each record of a fleet's
+// erasure that this node knows and the bucket lacks. It also removes the erased fleets' totals from
+// the bucket. Any goroutine may call it.
 func (d *State) ShareErasures(ctx context.Context) (err error) {
 	bucket, known := d.journal.Bucket(), d.journal.Erasures()
 	if bucket == nil {
@@ -94,9 +96,10 @@ func (d *State) SyncBucket(ctx context.Context, bucket history.Bucket, urgent bo
 }
 
 func (d *State) syncOnce(ctx context.Context, bucket history.Bucket, urgent bool) error {
-	// Read the log's boot id before the stats. A recovery sets Restoring before it changes the
-	// id, and cannot finish while bucketMu is held. So if Restoring is not set, the id and the
-	// batch number belong to the same log.
+	// Read the history's id (Boot) before the stats, which have the number of the last applied
+	// batch. A recovery sets stats.Restoring before it changes the id, and cannot finish while
+	// bucketMu is held. So if Restoring is not set, the id and the batch number belong to the same
+	// history.
 	read := usage.Progress{Boot: d.journal.State().Boot, Millis: d.journal.Head().Time}
 	stats := d.journal.Stats()
 	if stats.Restoring {
@@ -114,9 +117,10 @@ func (d *State) syncOnce(ctx context.Context, bucket history.Bucket, urgent bool
 	return d.push(ctx, bucket, known, read, urgent)
 }
 
-// pull merges the items that were read from the bucket into the totals, and returns the
-// erasures that this node has applied. If the bucket has an erasure that this node has not
-// applied yet, it merges nothing, and tells the journal to expect that erasure (DERIVED-8).
+// pull merges the items that were read from the bucket into the totals, and returns the erasures
+// (records that a fleet was erased) that this node has applied. If the bucket has an erasure that
+// this node has not applied yet, it merges nothing, and tells the journal to expect that erasure
+// (DERIVED-8).
 func (d *State) pull(read usage.Progress) (known history.Erasures, merged bool) {
 	d.erasedMu.Lock()
 	defer d.erasedMu.Unlock()
@@ -139,8 +143,9 @@ func (d *State) push(ctx context.Context, bucket history.Bucket, known history.E
 		if !d.journal.Erasures()[it.Fleet].Is(e) { // erased since: the item may be the old or the new fleet's
 			return history.ErrBehind
 		}
-		// A fleet of this name was erased, and the bucket does not record that yet. Other nodes could
-		// not tell that this item belongs to the new fleet of the same name.
+		// Do not write the item if a fleet of this name was erased and the bucket does not record
+		// that yet. Other nodes could not tell that this item belongs to the new fleet of the same
+		// name.
 		if e.Follows(d.view.erasures[it.Fleet]) {
 			return shareErr
 		}

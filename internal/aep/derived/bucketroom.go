@@ -21,8 +21,8 @@ var extentKey = history.ItemKey{Kind: history.ItemTotals}
 //
 // It removes the items of erased fleets first, and then the extent (the item that says since when
 // the totals are complete). It never removes other fleets' daily totals or receipts (records of
-// what was counted of each session): once the nodes have stopped and the log has expired, the
-// bucket has their only copy.
+// what was counted of each session): once the nodes have stopped and the history's events have
+// expired, the bucket has their only copy.
 func (v *bucketView) writeErasure(ctx context.Context, bucket history.Bucket, erasure history.Item, known history.Erasures) error {
 	err := v.write(ctx, bucket, erasure)
 	if !errors.Is(err, history.ErrBucketFull) {

@@ -73,9 +73,10 @@ func (v *bucketView) note(it history.Item) {
 	}
 }
 
-// take returns the items that were read since the last call, for merging into the totals. It
-// leaves out those from before their fleet's known erasure, and strips the erasure's prefix
-// from the names of the others.
+// take returns the items that were read from the bucket since the last call, for merging into the
+// totals. If a fleet was erased, according to known, take leaves out its items from before the
+// erasure. The items of a new fleet of the same name have a prefix that identifies the erasure,
+// which take strips from their names.
 func (v *bucketView) take(known history.Erasures) usage.Pulled {
 	pulled := usage.Pulled{Whole: v.whole}
 	for key, data := range v.unmerged {
@@ -89,8 +90,9 @@ func (v *bucketView) take(known history.Erasures) usage.Pulled {
 	return pulled
 }
 
-// share writes the known erasures that the bucket lacks, and removes the erased fleets' items.
-// It removes them even if the bucket was too full for an erasure, since that makes room.
+// share writes to the bucket the records of erased fleets that are in known and that the bucket
+// lacks, and removes those fleets' items. It removes the items even if the bucket was too full for
+// a record, since that makes room.
 func (v *bucketView) share(ctx context.Context, bucket history.Bucket, known history.Erasures) (err error) {
 	for fleet, e := range known.After(v.erasures) {
 		err = v.writeErasure(ctx, bucket, e.Item(fleet), known)
@@ -117,8 +119,9 @@ func (v *bucketView) removeErased(ctx context.Context, bucket history.Bucket, kn
 	return nil
 }
 
-// isErased reports whether an item of the bucket was written before its fleet's known erasure.
-// If the bucket has a later erasure than this node knows, it cannot tell, and reports false.
+// isErased reports whether an item of the bucket belongs to an erased fleet, rather than to a new
+// fleet of the same name. known has each fleet's latest erasure that this node knows of. If the
+// bucket records a later one, isErased cannot tell, and reports false.
 func (v *bucketView) isErased(key history.ItemKey, known history.Erasures) bool {
 	e := known[key.Fleet]
 	return !strings.HasPrefix(key.Name, prefixAfter(e)) && !v.erasures[key.Fleet].Follows(e)

@@ -9,9 +9,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-// stored returns the stored summary of a session that is not in memory, from the items that
-// wait to be saved or from the catalog on disk. Data is nil if there is none, or if the summary
-// is in memory. It blocks.
+// stored returns the encoded summary of a session that has been evicted from memory. It looks among
+// the evicted summaries that wait to be saved, and then in the catalog (the saved summaries on
+// disk). The item's Data is nil if there is none, or if the summary has not been evicted. It
+// blocks.
 func (d *State) stored(f *hub.Fleet, session string) (history.Item, error) {
 	unsaved, cataloged := f.Summaries.Locate(session)
 	catalog := d.catalog.Load()
@@ -55,9 +56,9 @@ func (d *State) LoadSummary(f *hub.Fleet, session string) {
 	}
 }
 
-// LoadOwner reads a session's owner from the catalog, without loading the summary. It treats an
-// unreadable summary as missing, as LoadSummary will. It blocks, and must not run while a
-// record is being applied.
+// LoadOwner reads a session's owner from its summary in the on-disk catalog, and notes it in the
+// fleet's table without loading the whole summary. It treats an unreadable summary as missing, as
+// LoadSummary will. It blocks, and must not run while a record of the history is being applied.
 func (d *State) LoadOwner(f *hub.Fleet, session string) {
 	it, _ := d.stored(f, session)
 	f.Summaries.NoteLoadedOwner(session, it)

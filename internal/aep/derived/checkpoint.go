@@ -14,7 +14,7 @@ import (
 // while events are being added; see history.ItemSource.
 
 // describe reads or writes the state that is stored in the checkpoint's mark (the record of how
-// far into the log it reaches) instead of an item of its own: the known losses of events, and a
+// far into the history it reaches) instead of an item of its own: the known losses of events, and a
 // few counters for each fleet. clocks holds, for each fleet, the counter that numbers the
 // OpenTelemetry ids that it has seen.
 func (d *State) describe(c *fields.Codec, clocks map[*hub.Fleet]uint64) {

@@ -1,17 +1,17 @@
-// Package derived owns what a relay derives from its log and keeps in checkpoints: the
+// Package derived owns what a relay derives from its history and keeps in checkpoints: the
 // summaries of sessions, the totals of usage, and the ids of events from OpenTelemetry.
 //
 // # The problem
 //
-// All of this state is computed from the log, but the log cannot always rebuild it. Retention
-// removes events that a waiting question or last month's totals still rest on, a deletion erases
-// events that stay counted, and replaying the whole log would make a start slow. So the state
-// is saved in a checkpoint, which may become its only copy.
+// All of this state is computed from the history, but the history cannot always rebuild it.
+// Retention removes events that a waiting question or last month's totals still rest on, a deletion
+// erases events that stay counted, and replaying the whole history would make a start slow. So the
+// state is saved in a checkpoint, which may become its only copy.
 //
 // A checkpoint is not a snapshot. It consists of keyed items, such as one summary. A save writes
 // them in many parts, events go on between the parts, and a relay may die after any of them.
-// Relays that share a file also share its checkpoint, and each has read the log to a different
-// place. So the items are of different ages. One item, the mark, names a batch of the log, and
+// Relays that share a file also share its checkpoint, and each has read the history to a different
+// place. So the items are of different ages. One item, the mark, names a batch of the history, and
 // says only that no item is older than that. Whatever a relay finds, each event must count once,
 // or the state must say that it is incomplete.
 //
@@ -24,10 +24,10 @@
 //
 // # How it works
 //
-//	log --> summary --> "this event adds 300 tokens" --> a day of totals
-//	           ^                                           ^       ^
-//	           v                                           |       v
-//	           checkpoint: the items, and the mark <-------+    bucket (in a cluster)
+//	history --> summary --> "this event adds 300 tokens" --> a day of totals
+//	               ^                                           ^       ^
+//	               v                                           |       v
+//	               checkpoint: the items, and the mark <-------+    bucket (in a cluster)
 //
 // With SQLite, the checkpoint's items can be read one by one. It then also serves as the catalog,
 // which keeps the summaries that do not fit into memory.
@@ -39,8 +39,8 @@
 //	report as lost what retention has removed
 //	if there is a usable checkpoint:
 //		withdraw the summaries' losses, and load the ids and summaries
-//		if totals are missing or damaged, count them again from the log
-//	for each record after the mark, or of the whole log, and then for each new one:
+//		if totals are missing or damaged, count them again from the history
+//	for each record after the mark, or of the whole history, and then for each new one:
 //		if its session's summary is only in the catalog, load it
 //		add the event to the summary and to the totals, unless they have it
 //
@@ -74,7 +74,7 @@
 //
 // # Two relays on one file
 //
-// In a rolling update, P and Q follow the same log and save into the same checkpoint. Say
+// In a rolling update, P and Q follow the same history and save into the same checkpoint. Say
 // that P has read and saved up to batch 200, and Q is at 150.
 //
 //   - Q wants to save. Its items would replace newer ones, so the file refuses them with
@@ -115,10 +115,10 @@
 //
 // An event above the mark is the only stored copy of what was derived from it. If retention
 // drops it, a running relay notices nothing, and the next start lacks it. Package history
-// keeps saves ahead, in a way that fits each log:
+// keeps saves ahead, in a way that fits each backend:
 //
-//   - With SQLite, every trim stops at the stored mark and asks for a save. Meanwhile the log may
-//     exceed its size by a margin, and beyond that, publishers wait. On a full volume, appends
+//   - With SQLite, every trim stops at the stored mark and asks for a save. Meanwhile the history
+//     may exceed its size by a margin, and beyond that, publishers wait. On a full volume, appends
 //     leave room for the save (historystore/guard.go).
 //   - JetStream trims without asking. So a chain is renewed early and at a stop, and in a burst
 //     other nodes take over without waiting for a writer that may be dead (cluster/turn.go).
@@ -128,7 +128,7 @@
 //
 // # Erasing a fleet
 //
-// An erasure is a marker in the log, like the deletion of a session. But the marker expires,
+// An erasure is a marker in the history, like the deletion of a session. But the marker expires,
 // and totals do not: a node that was away would bring them back, and its copy would win for
 // having counted more. So each name's latest history.Erasure is kept for good wherever totals are kept,
 // and every stored item can be told to be from before or after it.
@@ -144,10 +144,11 @@
 //     So the two fleets' copies of a day never meet, and any node removes an old one that it finds.
 //
 // A save that an erasure interrupts leaves the fleet out from there on. Its mark precedes the
-// marker, so a start reads all of the next fleet's events from the log.
+// marker, so a start reads all of the next fleet's events from the history.
 //
 // A running node may find an erasure in the bucket first. It then merges nothing until it has
-// read the marker. If its log turns out to have none, it begins a recovery, and Open takes the erasure.
+// read the marker. If its history turns out to have none, it begins a recovery, and Open takes the
+// erasure.
 //
 // Version 1.2.0 must not serve what is erased. The marker's group has a new version, at which
 // it stops. It cannot start beyond the marker either: it refuses the file's version, and cannot
@@ -155,18 +156,18 @@
 //
 // # Invariants
 //
-//   - DERIVED-1: an event counts once, however often the log is read. A recovery replays from
+//   - DERIVED-1: an event counts once, however often the history is read. A recovery replays from
 //     the mark, so it meets events that newer items have. A summary and a day of totals each
 //     know their latest event, and skip up to there. The ids are rolled back to the mark.
 //   - DERIVED-2: totals in memory are never older than a summary in memory. A save keeps
 //     that order (USAGE-1). Code that loads a summary which may be ahead of this relay reads
 //     the stored totals after it. If a checkpoint's totals are missing or damaged, a recovery
 //     counts them again with temporary summaries, since the loaded ones would skip the events.
-//   - DERIVED-3: no loss is silent. Events of the log that will never be applied go through
+//   - DERIVED-3: no loss is silent. Events of the history that will never be applied go through
 //     [State.Lose] before any later event is applied.
 //   - DERIVED-4: totals outlast their checkpoint. A recovery loads them even if it can use nothing
-//     else, and a second recovery from the same log keeps those in memory. With a bucket, they
-//     outlast the log too.
+//     else, and a second recovery from the same history keeps those in memory. With a bucket, they
+//     outlast the history too.
 //   - DERIVED-5: an event never begins a second summary beside a stored one. A summary that is
 //     not in memory is loaded before its session's next event, and so are the paired sessions,
 //     which report the same usage. If that fails, the new summary is marked as incomplete.
@@ -181,12 +182,12 @@
 //
 // # Rejected designs
 //
-//   - Reading the whole log at each start, as version 1.0.0 does: the start grows with the log,
-//     and a trim takes waiting questions with it.
+//   - Reading the whole history at each start, as version 1.0.0 does: the start grows with the
+//     history, and a trim takes waiting questions with it.
 //   - A snapshot at one place: ingest would stop until all that has changed is encoded and
 //     written. Items that know their own place need only a short stop for each part.
 //   - Adding up the summaries for a report: usage would leave with its session.
-//   - Saving by the log's size alone: a fleet's share, a full volume or one large request can
+//   - Saving by the history's size alone: a fleet's share, a full volume or one large request can
 //     cause a trim long before that. So the trim asks for the save.
 //   - Holding trims until a save succeeds: a save that keeps failing would stop ingest.
 //   - Telling buffers, summaries and totals of a loss separately: each counts in another
@@ -225,6 +226,6 @@
 // ExpireTotals. They may read the catalog or take long, so no event loop calls them.
 //
 // The contracts are docs/protocols/checkpoints.md, usage.md and erasing.md. The model in
-// model_test.go compares relays on one file with a plain replay of the log,
+// model_test.go compares relays on one file with a plain replay of the history,
 // after each step of a random mix of events, interrupted saves, kills, trims and erasures.
 package derived

@@ -75,8 +75,9 @@ func (d *State) openErasures(start *history.Start) (incomplete map[string]bool) 
 // HasSummaryUpTo reports whether a fleet has a summary that was last written up to a time in
 // Unix milliseconds. Any goroutine may call it. It blocks.
 func (d *State) HasSummaryUpTo(f *hub.Fleet, millis int64) (found bool, err error) {
-	// A summary moves from memory to the items that wait to be saved, and then to the catalog.
-	// Searching in the same order cannot miss one that moves meanwhile.
+	// A summary that is evicted from memory first joins a list of items that wait to be saved, and
+	// then moves to the catalog on disk. Searching in the same order cannot miss one that moves
+	// meanwhile.
 	f.Summaries.Each(&aep.Filter{}, false, func(w summary.LastWrite) { found = found || w.Millis <= millis })
 	isOld := func(it history.Item) bool { return it.Millis <= millis }
 	if found || slices.ContainsFunc(f.Summaries.Spilled(), isOld) {

@@ -34,10 +34,11 @@ func (d *State) latestCataloged(catalog history.Catalog) (all []history.Item, _ 
 	return all, nil
 }
 
-// latestOfClass returns the summaries of one class (ended, waiting or other) to load at a start.
-// It takes the newest ones, up to the limits on memory and on rows in the list of sessions. Those
-// limits are shared fairly among a fleet's people, so it also takes older summaries of people who
-// have not used up their share (R1863).
+// latestOfClass returns the session summaries to load from disk when the relay starts, for one
+// class of sessions (ended, waiting for an answer, or other). It takes the newest ones, up to the
+// limits on memory and on rows in the list of sessions. Those limits are shared fairly among a
+// fleet's people, so it also takes older summaries of people who have not used up their share
+// (R1863).
 func (d *State) latestOfClass(catalog history.Catalog, f *hub.Fleet, class uint8) (taken []history.Item, _ error) {
 	rows, room := int64(summary.RowsOfClass(class)), d.hub.Summaries.Limit()
 	newest := max(int(rows), (1+RememberedSessions)*f.Buffers.SessionLimit())

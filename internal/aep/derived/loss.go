@@ -16,7 +16,8 @@ type Cause uint8
 const (
 	// TrimmedBeforeStart is what retention had already removed when the recovery began.
 	TrimmedBeforeStart Cause = iota + 1
-	// TrimmedUnread is a hole in the log: retention removed batches before this relay read them.
+	// TrimmedUnread is a hole in the history: retention removed batches before this relay read
+	// them.
 	TrimmedUnread
 	// DamagedBatch is a batch or an event that is stored but cannot be read.
 	DamagedBatch
@@ -33,9 +34,10 @@ type Loss struct {
 	// Fleet is whose events they were, or "" if they may be anybody's. TrimmedUnread and
 	// ErasedUnread always name one.
 	Fleet string
-	// Through is where the loss ends. No lost event was stored after Through.Time, which is 0 if
-	// unknown. For a loss by retention, only Batch and Time are used. NotRefilled leaves it
-	// zero.
+	// Through is the position in the history at which the lost events end. None of them was stored
+	// after Through.Time, which is 0 if unknown. If retention removed them, only Batch and Time are
+	// used. Through is zero if the cause is NotRefilled (the events are missing only from the
+	// replay buffers).
 	Through history.Cursor
 }
 
@@ -44,12 +46,12 @@ func Trimmed(cause Cause, fleet string, drop history.Drop) Loss {
 	return Loss{Cause: cause, Fleet: fleet, Through: history.Cursor{Batch: drop.Batch, Time: drop.Millis}}
 }
 
-// Lose reports that events are missing from the log to the three kinds of state that are built
+// Lose reports that events are missing from the history to the three kinds of state that are built
 // from it (DERIVED-3). Each reacts in its own way:
 //
 //   - The usage totals note the time of the loss, and claim to be complete only from then on
 //     (R2306). They ignore the loss of batches that they have already counted.
-//   - The session summaries note where in the log the loss is. A summary that was last updated
+//   - The session summaries note where in the history the loss is. A summary that was last updated
 //     before that point is marked incomplete. So is one that is created soon after the loss,
 //     unless it begins with its session's first event (R1607).
 //   - The replay buffers note that the loss precedes the next live event. A client whose replay
@@ -78,7 +80,7 @@ func (d *State) Lose(l Loss) {
 			return // a replay comes across the holes that Open has already reported
 		}
 		d.dropped[l.Fleet] = l.Through.Batch
-		f := d.Fleet(l.Fleet) // creates the fleet if the log has no other trace of it
+		f := d.Fleet(l.Fleet) // creates the fleet if the history has no other trace of it
 		d.tellSummaries(f.Name, summary.Place{Batch: l.Through.Batch, Index: math.MaxUint32}, l.Through.Time)
 		d.tellBuffers(f.Name)
 	case DamagedBatch:
@@ -95,7 +97,7 @@ func (d *State) Lose(l Loss) {
 func (d *State) tellTotals(l Loss) {
 	d.hub.Usage.NoteLoss(l.Fleet, l.Through.Batch, func() int64 {
 		if l.Cause == TrimmedBeforeStart && l.Fleet == "" {
-			return d.startOfLog() // a read of the log, so only if the totals ask
+			return d.startOfLog() // a read of the history, so only if the totals ask
 		}
 		if l.Cause == DamagedBatch {
 			return cmp.Or(l.Through.Time, time.Now().UnixMilli())
@@ -127,7 +129,7 @@ func (d *State) tellBuffers(fleet string) {
 // loseTrimmed reports as lost all that retention had removed when the recovery began.
 func (d *State) loseTrimmed() {
 	if lost := d.log.Drops.Common(d.log.First); lost > 0 {
-		// The log does not say when the removed batches were stored. Use the current time until
+		// The history does not say when the removed batches were stored. Use the current time until
 		// the first record gives a tighter bound; see BeforeBatch.
 		d.lacksStart = true
 		d.Lose(Loss{Cause: TrimmedBeforeStart, Through: history.Cursor{Batch: lost, Time: time.Now().UnixMilli()}})
@@ -141,9 +143,10 @@ func (d *State) loseTrimmed() {
 	}
 }
 
-// forgetSummaryLosses undoes the losses that loseTrimmed has reported to the summaries. It is
-// called when there is a checkpoint, whose summaries include the removed events and which has
-// its own record of what they lack.
+// forgetSummaryLosses makes the session summaries forget that retention removed events before this
+// recovery, which loseTrimmed has reported to them as a loss. It is called when there is a
+// checkpoint, whose summaries include the removed events and which has its own record of what they
+// lack.
 func (d *State) forgetSummaryLosses() {
 	d.hub.Summaries.ForgetLosses()
 	d.lacksStart = false

@@ -12,11 +12,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// Open begins a recovery, which rebuilds the state in memory from the checkpoint and the log;
+// Open begins a recovery, which rebuilds the state in memory from the checkpoint and the history;
 // see history.Deriver. The hub has just dropped its sessions, so only the totals of usage are
 // left from before.
 //
-// Open first prepares for a replay of the whole log, in which all that retention has removed
+// Open first prepares for a replay of the whole history, in which all that retention has removed
 // counts as lost. If there is a checkpoint, it then loads that, and no longer counts as lost the
 // events that the checkpoint covers.
 func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage, error) {
@@ -24,7 +24,7 @@ func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage
 	defer d.bucketMu.Unlock()
 	bucket := d.readWholeBucket(ctx, start.Bucket)
 	incomplete := d.openErasures(&start)
-	lacksTotals := d.openTotals(ctx, start, bucket) // before begin, since it compares the new log with d.log
+	lacksTotals := d.openTotals(ctx, start, bucket) // before begin, which replaces d.log
 	d.begin(start)
 	if start.Salvage != nil {
 		d.loadSalvage(start.Salvage)
@@ -75,8 +75,9 @@ func (d *State) begin(start history.Start) {
 	d.hub.Summaries.Begin(keeping, start.Log.MaxAge)
 }
 
-// loadCataloged loads only those of the catalog's summaries whose sessions may appear in the list
-// of sessions or have a replay buffer, so that a large catalog does not slow the start (R1604).
+// loadCataloged loads session summaries from the catalog on disk. It loads only those whose
+// sessions may appear in the list of sessions or have a replay buffer, so that a large catalog does
+// not slow the start (R1604).
 func (d *State) loadCataloged(ctx context.Context, start history.Start) (*history.Salvage, error) {
 	summaries, err := d.latestCataloged(start.Catalog)
 	if err != nil {
@@ -90,9 +91,10 @@ func (d *State) loadCataloged(ctx context.Context, start history.Start) (*histor
 	}
 	d.loadTotals(items, start.Log.Last)
 	if err := d.loadSummaries(summaries); err != nil {
-		// The log continues from where the checkpoint ends, so the intact summaries are still valid,
-		// and may be all that is left of events that retention has removed. Keep them for the replay
-		// of the whole log, in which they skip the events that they have.
+		// The saved summaries could not all be loaded. But the history continues from where the
+		// checkpoint ends, so the intact ones are still valid, and may be all that is left of
+		// events that retention has removed. Keep them for the replay of the whole history, during
+		// which each skips the events that it already includes.
 		return &history.Salvage{State: start.Mark.State, Items: summaries}, asDamage(err)
 	}
 	return nil, nil

@@ -8,8 +8,8 @@ import (
 )
 
 // recount replays stored events into the totals of usage, and changes nothing else. It uses
-// temporary summaries, because the loaded ones would skip the events that they already have.
-// One goroutine at a time.
+// temporary session summaries to work out each event's usage, because those loaded from the
+// checkpoint would skip the events that they already include. It is not safe for concurrent use.
 type recount struct {
 	state  *State
 	set    *summary.Set
@@ -33,7 +33,7 @@ func (r *recount) of(fleet string) *recounted {
 	return r.fleets[fleet]
 }
 
-// add takes the log's next event. For stamp, see [hub.Hub.Insert].
+// add takes the history's next event. For stamp, see [hub.Hub.Insert].
 func (r *recount) add(fleet string, ev *aep.Event, after history.Cursor, stamp history.Stamp) {
 	f := r.of(fleet)
 	w := summary.Write{Event: ev, Stored: summary.PlaceOf(after), Millis: after.Time, Stamp: stamp}
@@ -42,7 +42,7 @@ func (r *recount) add(fleet string, ev *aep.Event, after history.Cursor, stamp h
 	r.state.hub.StoredFleet(fleet).Spend(w, f.table.Add(w))
 }
 
-// delete takes the log's next deletion.
+// delete takes the history's next deletion.
 func (r *recount) delete(fleet, session string, after history.Cursor) {
 	f := r.of(fleet)
 	if _, wasRead := f.table.ExtentOf(session); !wasRead {

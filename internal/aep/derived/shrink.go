@@ -10,17 +10,18 @@ import (
 )
 
 const (
-	// The catalog's summaries may take 1/catalogShare of the history's size limit, on top of
-	// that limit, and at least minCatalogBytes. Their size is measured every measureInterval,
-	// and whenever an eighth of their limit has been saved.
+	// The session summaries on disk (the catalog) may take 1/catalogShare of the history's size
+	// limit, or minCatalogBytes if that is more, in addition to what the history takes. Their size
+	// is measured every measureInterval, and whenever an eighth of their limit has been saved.
 	catalogShare    = 4
 	minCatalogBytes = 256 << 20
 	measureInterval = time.Hour
 )
 
-// shrinking is the state of erasing summaries to bring the catalog back within its size limit
-// (R1611, R1862). The largest fleets and people lose summaries first. The catalog has no index
-// by person, so a first pass adds up each person's bytes, and a second pass erases.
+// shrinking is the state of erasing session summaries to bring their store on disk (the catalog)
+// back within its size limit (R1611, R1862). The fleets and people whose summaries take the most
+// bytes lose some first. The catalog has no index by person, so a first pass adds up each person's
+// bytes, and a second pass erases.
 type shrinking struct {
 	limit, excess int64
 	fleets        []*fleetReduction // those with work left
@@ -40,9 +41,9 @@ type fleetReduction struct {
 	common  int64 // the part of toErase that may come from anybody's summaries
 }
 
-// shrinkCatalog does a bounded amount of work to bring the catalog within its size limit, and
-// reports whether it erased a summary. If no shrinking is in progress, it starts one only if
-// mayBegin is set, a measurement is due, and the catalog is over its limit.
+// shrinkCatalog does a bounded amount of work to bring the catalog (the session summaries on disk)
+// within its size limit, and reports whether it erased a summary. If no shrinking is in progress,
+// it starts one only if mayBegin is set, a measurement is due, and the catalog is over its limit.
 func (d *State) shrinkCatalog(catalog history.Catalog, now time.Time, mayBegin bool) (erased bool, err error) {
 	u, limit := &d.upkeep, max(d.log.MaxBytes/catalogShare, minCatalogBytes)
 	if u.shrinking == nil && mayBegin && (now.After(u.measureAt) || u.savedBytes > limit/8) {
@@ -86,8 +87,9 @@ func (d *State) measure(catalog history.Catalog, limit int64) (*shrinking, error
 	return s, nil
 }
 
-// count does a bounded part of the first pass, which adds up each person's bytes. When that
-// pass is complete, it decides how many bytes each fleet must lose.
+// count does a bounded part of the first pass of shrinking the catalog (the session summaries on
+// disk), which adds up the bytes of each person's summaries. When that pass is complete, it decides
+// how many bytes the second pass must erase from each fleet.
 func (s *shrinking) count(catalog history.Catalog) error {
 	for _, c := range s.fleets {
 		if err := c.walk.round(catalog, c.count); err != nil {
@@ -118,9 +120,10 @@ func (s *shrinking) count(catalog history.Catalog) error {
 	return nil
 }
 
-// deductGone subtracts the summaries that have disappeared during the first pass, such as those
-// of an erased fleet. Otherwise they would count as bytes that cannot be erased, and other
-// fleets would lose summaries in their place (R3542).
+// deductGone subtracts, from each fleet's size and from the bytes to be erased, the stored
+// summaries that disappeared while sizes were being added up, such as those of an erased fleet.
+// Otherwise they would count as bytes that cannot be erased, and other fleets would lose summaries
+// in their place (R3542).
 func (s *shrinking) deductGone(catalog history.Catalog) error {
 	sizes, err := catalog.SummaryBytes()
 	if err != nil {
@@ -170,8 +173,9 @@ func (c *fleetReduction) count(it history.Item) bool {
 	return true
 }
 
-// planErasure prepares the second pass, in which the fleet loses the given number of bytes.
-// They come first from the people who have most, and the remainder from anybody.
+// planErasure prepares the pass that erases the given number of bytes of the fleet's stored session
+// summaries. They come first from the people who have the most, down to summary.ModestBytes each,
+// and the remainder from anybody.
 func (c *fleetReduction) planErasure(bytes int64) {
 	c.walk = catalogWalk{fleet: c.fleet.Name}
 	c.toErase, c.common = bytes, bytes

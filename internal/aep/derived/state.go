@@ -14,8 +14,9 @@ import (
 // indexSampling is the number of batches between readings of the index's size.
 const indexSampling = 256
 
-// State keeps what a hub derives from the log in step with that log and its checkpoint.
-// Only the journal's sink may call it, unless a method says otherwise.
+// State keeps what a hub derives from the history of events (session summaries, usage totals and
+// replay buffers) in step with that history and its checkpoint. Unless a method says otherwise,
+// only the journal's sink, which applies the history's records to the hub, may call it.
 type State struct {
 	// Immutable once the relay serves.
 	hub     *hub.Hub
@@ -43,13 +44,13 @@ type State struct {
 	upkeep upkeep
 }
 
-// reading is the state of reading the log. Each Open resets it.
+// reading is the state of reading the history. Each Open resets it.
 type reading struct {
 	log        history.State  // as of Open
 	place      history.Cursor // after the last event that was applied
 	recovering bool           // from Open until Restored
 	hasRecord  bool           // a stored record has been applied
-	// lacksStart says that the summaries are being rebuilt from a log whose beginning retention
+	// lacksStart says that the summaries are being rebuilt from a history whose beginning retention
 	// has removed, and that the time of that loss is not known yet. The first record will supply
 	// it.
 	lacksStart bool
@@ -66,18 +67,18 @@ func New(h *hub.Hub) *State { return &State{hub: h, view: newBucketView()} }
 // UseJournal gives the state its history. Call it before the journal starts.
 func (d *State) UseJournal(j *history.Journal) { d.journal = j }
 
-// Fleet returns the fleet of a record, ready for events from the log.
+// Fleet returns the fleet of a record, ready for events from the history.
 func (d *State) Fleet(name string) *hub.Fleet {
 	f := d.hub.StoredFleet(name)
 	f.Buffers.NoteLoss(d.lastLoss) // the fleet may be newer than the loss
 	// The history file may have been restored from a backup, so a reader may have seen events
-	// that this log does not have (R855).
+	// that this history does not have (R855).
 	f.Buffers.ExpectRewinds()
 	return f
 }
 
-// BeforeBatch must be called before each batch is applied. first is the position in the log after
-// the batch's first record. If retention has removed the beginning of the log, the time of the
+// BeforeBatch must be called before each batch is applied. first is the history's cursor after the
+// batch's first record. If retention has removed the beginning of the history, the time of the
 // first remaining batch tells the summaries how recent the lost events can be.
 func (d *State) BeforeBatch(first history.Cursor) {
 	d.batches++
@@ -90,7 +91,7 @@ func (d *State) BeforeBatch(first history.Cursor) {
 	}
 }
 
-// BeforeRecord must be called before each record is applied. If the log was empty at the start,
+// BeforeRecord must be called before each record is applied. If the history was empty at the start,
 // the first stored record sets the time since which the totals are complete.
 func (d *State) BeforeRecord(r *history.Record) {
 	if !d.hasRecord && r.Kind != history.KindTransient {

@@ -13,14 +13,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// This file keeps the totals of usage in step with the history (R2304 to R2306). Apart
-// from Lose and the bucket's files, nothing else in this package calls package usage.
+// This file keeps the totals of usage in step with the history (R2304 to R2306). Apart from Lose
+// and the bucket*.go files, nothing else in this package calls package usage.
 
 // SettleUsage implements history.ItemSource.
 func (d *State) SettleUsage() {
-	// The journal counts a batch as applied a moment after the hub has it, so use whichever is
-	// further. Otherwise a save in between would let retention remove a batch that the saved
-	// totals do not claim, and they would later report it as lost.
+	// Record up to which batch the totals have counted. The journal counts a batch as applied a
+	// moment after the hub has it, so use whichever of the two is further. Otherwise a save in
+	// between would let retention remove a batch that the saved totals do not list as counted, and
+	// they would later report it as lost.
 	d.hub.Usage.Advance(max(d.journal.Stats().Applied, d.place.Batch))
 }
 
@@ -30,11 +31,11 @@ func (d *State) UsageItems(whole bool) []history.Item { return d.hub.Usage.Items
 // FleetUsageItems implements history.ItemSource.
 func (d *State) FleetUsageItems(fleet string) []history.Item { return d.hub.Usage.FleetItems(fleet) }
 
-// openTotals loads the totals of usage from the checkpoint and the bucket, even if the rest of
-// the checkpoint is unusable. It reports whether they lack usage that the log may still have,
-// and so must be counted again.
+// openTotals loads the totals of usage from the checkpoint and the cluster's key-value bucket, even
+// if the rest of the checkpoint is unusable. It reports whether they lack usage that the history
+// may still have, and so must be counted again.
 //
-// Totals that are already in memory are kept if the log is the same as before, because
+// Totals that are already in memory are kept if the history is the same as before, because
 // retention may have removed their events. To tell that, openTotals needs d.log and d.place
 // from the previous recovery, so call it before they are reset.
 func (d *State) openTotals(ctx context.Context, start history.Start, bucket history.Bucket) (lacking bool) {
@@ -54,7 +55,7 @@ func (d *State) openTotals(ctx context.Context, start history.Start, bucket hist
 	return totals.AreKept() && (loaded.NeedsRecount() || shared.NeedsRecount())
 }
 
-// loadTotals adds the totals among items. last is the log's last batch.
+// loadTotals adds the totals among items. last is the history's last batch.
 func (d *State) loadTotals(items []history.Item, last uint64) usage.Loaded {
 	d.addFleetsOf(items)
 	return d.hub.Usage.Load(items, last)
@@ -70,7 +71,7 @@ func (d *State) addFleetsOf(items []history.Item) {
 }
 
 // BeforeDeletion must be called before the record that deletes a session is applied. A deletion
-// does not change the totals, but it erases the session's events from the log, perhaps before
+// does not change the totals, but it erases the session's events from the history, perhaps before
 // this relay has counted them. The relay then takes the totals that another relay has saved, or
 // reports a loss.
 func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
@@ -85,8 +86,8 @@ func (d *State) BeforeDeletion(f *hub.Fleet, marker *history.Record) {
 }
 
 // adoptErased takes over a fleet's stored totals if another relay has saved a checkpoint at or
-// beyond a deletion's batch. That relay may have erased the deleted session's events from the
-// log before this one read them, so only its totals have their usage.
+// beyond the batch that deletes a session. That relay may have erased the deleted session's events
+// from the history before this one read them, so only its totals have their usage.
 func (d *State) adoptErased(f *hub.Fleet, deletion uint64) error {
 	catalog := d.catalog.Load()
 	if catalog == nil || deletion <= d.adopted[f.Name] {
@@ -112,7 +113,7 @@ func (d *State) startOfLog() (millis int64) {
 	return millis
 }
 
-// recount replays the whole log into the totals. The normal replay cannot repair them, because
+// recount replays the whole history into the totals. The normal replay cannot repair them, because
 // the checkpoint's summaries skip the events that they already have.
 func (d *State) recount() error {
 	d.hub.Log.Info("counting the totals of usage from the history")
@@ -135,9 +136,9 @@ func (d *State) recount() error {
 // those of the sessions that are paired with it. An adapter's session and its OpenTelemetry
 // session report the same usage, and both must be in memory to count it once.
 //
-// The two halves of a pair leave memory separately. Suppose that job.otel has reported
-// 1,000 tokens and is now only in the catalog, and the adapter's job then reports the same
-// 1,000. Without job.otel to compare with, the totals would say 2,000.
+// The two halves of a pair leave memory separately. Suppose that job.otel has reported 1,000 tokens
+// and is now only on disk, and the adapter's session, job, then reports the same 1,000. Without
+// job.otel to compare with, the totals would say 2,000.
 func (d *State) LoadPaired(f *hub.Fleet, ev *aep.Event) {
 	// Most sessions have no paired session. Without this check, each of their events with usage
 	// would cost a query of the catalog.
@@ -198,10 +199,10 @@ func (d *State) adoptTotals(catalog history.Catalog, f *hub.Fleet, since int64) 
 	return nil
 }
 
-// beginTotals says when the log begins, in case it was empty at the start.
+// beginTotals says when the history begins, in case it was empty at the start.
 func (d *State) beginTotals(millis int64) { d.hub.Usage.Begin(func() int64 { return millis }) }
 
-// endRecounts records that the recovery has repaired damaged totals as far as the log allows.
+// endRecounts records that the recovery has repaired damaged totals as far as the history allows.
 func (d *State) endRecounts() { d.hub.Usage.Recounted() }
 
 func (d *State) receiptKeys(whole bool) []history.ItemKey { return d.hub.Usage.ReceiptKeys(whole) }

@@ -21,9 +21,9 @@ const (
 	readsPerRound = 32 * catalogPage
 )
 
-// upkeep is the state of the periodic erasing of summaries. The log's retention does not remove
-// summaries, so they need limits of their own: an age, and the catalog's size (R1610, R1611).
-// Owned by the journal's saver.
+// upkeep is the state of the periodic erasing of session summaries. The history's retention does
+// not remove summaries, so they need limits of their own: a maximum age, and a maximum total size
+// on disk (R1610, R1611). Owned by the journal's goroutine that saves checkpoints.
 type upkeep struct {
 	returnBy, nextAt, measureAt time.Time
 	savedBytes                  int64 // since the last measurement
@@ -64,8 +64,10 @@ func (d *State) Upkeep() (due bool) {
 	return d.totalsAreDue() || d.hub.Summaries.NeedsSave() || due
 }
 
-// beginExpiries starts a pass that erases each fleet's old summaries. It reports whether it
-// changed a summary, by marking an old session's agent as alive, so that a save is due.
+// beginExpiries starts a pass that erases each fleet's session summaries that are older than the
+// history's maximum age, if it has one. An old session whose agent is still alive is kept, and its
+// summary is marked accordingly. beginExpiries reports whether that changed a summary, so that a
+// save is due.
 func (d *State) beginExpiries(now int64) (changed bool) {
 	if d.log.MaxAge == 0 {
 		return false

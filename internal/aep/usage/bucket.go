@@ -11,10 +11,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// This file synchronizes the totals with the bucket, a key-value store that a cluster's nodes
-// share. Every node reads the bucket (Pull) before it writes (Push), and a write fails if
-// another node has written the item in between. So a write always includes what the bucket had,
-// and the nodes need not elect a writer.
+// This file synchronizes the usage totals with the bucket, a key-value store that a cluster's nodes
+// share. Every node reads the bucket (Pull) before it writes (Push), and a write fails if another
+// node has written the item in between. So a write always includes what the bucket had, and the
+// nodes need not elect a writer.
 //
 // The bucket cannot change two items atomically, so a day is one item, which holds both its
 // outline (a short form without hours) and its pages (the full form). Each item has the kind
@@ -28,21 +28,22 @@ import (
 
 var sharedExtentKey = history.ItemKey{Kind: history.ItemTotals}
 
-// lagMillis is the longest that a stored event may take to reach a node. If a copy of a day
-// names a batch that this node has not read, but is older than this, the copy comes from a log
-// that has since been replaced, and waiting for that batch is pointless.
+// lagMillis is the longest that a stored event may take to reach a node. A node postpones merging
+// another node's copy of a day's totals if that includes a batch of events that it has not read
+// yet. But if the copy's latest event is older than lagMillis, the copy comes from a history that
+// has since been replaced, and waiting for that batch is pointless.
 const lagMillis = 60_000
 
-// Progress says how far a relay has read its log.
+// Progress says how far a relay has read its history.
 type Progress struct {
-	Boot   string // names the log
+	Boot   string // names the history
 	Batch  uint64 // all up to this one are counted
 	Millis int64  // when the last record was stored, or 0
 }
 
-// sharedExtent is the extent (the range of events that the totals cover) as the bucket stores
-// it. The bucket may outlive a log, so this also names the log to which the batch number
-// belongs.
+// sharedExtent is the extent (the range of events that the totals cover) as the cluster's key-value
+// bucket stores it. The range ends at a batch number of the history. The bucket may outlive that
+// history, so sharedExtent also identifies it.
 type sharedExtent struct {
 	extent
 	boot   string
@@ -71,20 +72,21 @@ func (d *sharedDay) describe(c *fields.Codec) {
 // sharing is what this node knows of the bucket as a whole, rather than of one fleet's items.
 type sharing struct {
 	extent *sharedExtent // nil if the bucket has none
-	// postponed has the pulled days that are ahead of this node in the log. They are merged once
-	// it has caught up.
+	// postponed has the pulled days that are ahead of this node in the history. They are merged
+	// once it has caught up.
 	postponed map[history.ItemKey]pulledItem
 	othersAct bool // the latest Pull brought items, so another node is writing
 	knowsMore bool // this node has data that the other nodes lack, beyond its latest events
-	// unfinished counts the consecutive Pulls that brought items but no new extent (the item that
-	// says which events the totals cover). A Push writes the extent last, so this means that the
-	// other node's Push did not finish.
+	// unfinished counts the consecutive reads of the bucket (Pull) that brought items but no new
+	// extent (the item that says which events the totals cover). A node writes the extent last, so
+	// such a read means that another node has not finished writing its totals.
 	unfinished int
 }
 
-// maxUnfinished is the number of unfinished Pushes after which this node stops leaving the
-// writing to another node. Some of that node's writes are probably failing, for example because
-// the bucket is full.
+// maxUnfinished limits how long a node skips writing its totals to the cluster's bucket because
+// another node is writing them. It stops skipping after this many consecutive reads that brought
+// items but no extent, the item that a writer stores last. The other node's writes are then
+// probably failing, for example because the bucket is full.
 const maxUnfinished = 2
 
 // UseBucket says whether a bucket keeps the pages and receipts. If not, the checkpoint does.
@@ -137,10 +139,10 @@ type Pulled struct {
 	Whole bool
 }
 
-// LoadBucket merges the bucket's items at the start of a recovery, after Load has merged the
-// checkpoint's. Unlike Pull, it takes even the days that are ahead of this node at once,
-// because the replay of the log skips the events that a day already has. boot identifies the
-// log, and last is its last batch.
+// LoadBucket merges the items of the cluster's key-value bucket into the totals at the start of a
+// recovery, after Load has merged the checkpoint's. Unlike Pull, it does not postpone a day's
+// totals that include events that this node has yet to read, because the replay of the history
+// skips the events that a day already has. boot identifies the history, and last is its last batch.
 func (s *NodeTotals) LoadBucket(p Pulled, boot string, last uint64) (loaded Loaded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,14 +162,16 @@ func (s *NodeTotals) LoadBucket(p Pulled, boot string, last uint64) (loaded Load
 }
 
 // Pull merges items that were read from the bucket into the totals in memory. read says how far
-// this node has read the log.
+// this node has read the history.
 func (s *NodeTotals) Pull(p Pulled, read Progress, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.through = max(s.through, read.Batch)
 	for _, it := range s.beginPullLocked(p) {
-		// Two copies of a day can be compared only at the same place in the log. If the bucket's
-		// copy is ahead, wait for a later Pull, by which this node will have caught up.
+		// Two copies of a day's totals can be compared only if they have read equally far in the
+		// history. If the bucket's copy is ahead, leave it for a later Pull, by which this node
+		// will have caught up. Do not wait for a copy older than lagMillis: it comes from a history
+		// that has been replaced.
 		if d := it.day; d != nil && d.written.Batch > s.through && now.UnixMilli()-d.written.Millis < lagMillis {
 			s.sharing.postponed[it.ItemKey] = it
 			continue
@@ -256,9 +260,10 @@ func (s *NodeTotals) pullLocked(it pulledItem, upTo uint64) (key dayKey, lacksEv
 	return dayKey{it.Fleet, date}, lacksEvents
 }
 
-// pullDayLocked merges the bucket's copy of a day into the fleet's totals. knowsMore reports
-// that the bucket's copy must be rewritten or removed: it has expired, is damaged, or has less
-// than this node had at the same place in the log. For lacksEvents, see mergeLocked.
+// pullDayLocked merges the bucket's copy of a day into the fleet's totals. knowsMore reports that
+// the bucket's copy must be rewritten or removed: it has expired, is damaged, or has less usage or
+// less detail than this node had at the same point in the history. lacksEvents reports that the
+// merged day may be missing events; see mergeLocked.
 func (b *FleetTotals) pullDayLocked(date Day, it pulledItem, readUpTo uint64) (knowsMore, lacksEvents bool) {
 	if it.Data == nil { // another node has expired it, as this one is about to
 		delete(b.inBucket, date)
@@ -304,10 +309,11 @@ func dayOfShared(data []byte) *day {
 	return copies[0]
 }
 
-// compareExtentsLocked updates the time since which the totals are complete, after the bucket's
-// days have been merged. This node now has all that the bucket has, so it can take over the
-// bucket's earlier start, provided that the bucket's totals reach past this node's last loss.
-// If this node's own start is the earlier one, it notes that the bucket must be written.
+// compareExtentsLocked compares this node's "complete since" time, from which its totals lack no
+// event, with the bucket's. The bucket's days must have been merged, so that this node has all that
+// the bucket has. If the bucket's time is earlier, the node adopts it, provided that the bucket's
+// totals extend past the last events that this node missed. If the node's own time is earlier, it
+// notes that the bucket must be written.
 func (s *NodeTotals) compareExtentsLocked(boot string) {
 	x := s.sharing.extent
 	if x == nil {
@@ -327,13 +333,15 @@ func (s *NodeTotals) compareExtentsLocked(boot string) {
 	}
 }
 
-// Push writes the items that the bucket lacks. It must follow a Pull or LoadBucket, and read is
-// the Progress as of that call. Unless urgent is set, it writes nothing if another node is
-// writing successfully and this one has only the same recent events to add.
+// Push writes the totals that the cluster's key-value bucket lacks. It must follow a merge of the
+// bucket's items (Pull or LoadBucket), and read says how far this node had read the history at that
+// time. Unless urgent is set, it writes nothing if another node is writing successfully and this
+// one has only the same recent events to add.
 //
-// If write returns history.ErrBehind, so does Push, and the caller should pull again. An item
-// that cannot be written does not hold up the others, except that a fleet's receipts (its records
-// of what was counted of each session) are written only after all of its days.
+// If write returns history.ErrBehind (another node wrote first), so does Push, and the caller
+// should pull again. An item that cannot be written does not hold up the others, except that a
+// fleet's receipts (its records of what was counted of each session) are written only after all of
+// its days, and that Push gives up after maxFailedWrites failures.
 func (s *NodeTotals) Push(read Progress, urgent bool, write func(history.Item) error) error {
 	err := s.push(read, urgent, write)
 	isFull := errors.Is(err, history.ErrBucketFull)
@@ -365,8 +373,8 @@ func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) e
 			if lacksDay && !isDay {
 				// Do not store the receipts (the per-session records that detect resent events) if
 				// a day's totals were not stored. A receipt checks each event only once, so a node
-				// that loaded the new receipt and replayed the log into the old totals would count
-				// the resent events twice.
+				// that loaded the new receipt and replayed the history into the old totals would
+				// count the resent events twice.
 				break
 			}
 			if _, isAhead := postponed[w.key]; isAhead {
@@ -393,8 +401,9 @@ func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) e
 	return s.pushExtent(&own, stored, write)
 }
 
-// maxFailedWrites is the number of failed writes after which a Push gives up. By then it is
-// more likely that the bucket is unreachable than that single items are at fault.
+// maxFailedWrites is the number of failed writes after which one attempt to write the totals to the
+// cluster's bucket (Push) gives up. By then it is more likely that the bucket is unreachable than
+// that single items are at fault.
 const maxFailedWrites = 3
 
 func (s *NodeTotals) pushExtent(own, stored *sharedExtent, write func(history.Item) error) error {
@@ -468,9 +477,10 @@ func (b *FleetTotals) unshared(fleet string) (writes []bucketWrite) {
 	return writes
 }
 
-// improves reports whether a day in memory should overwrite the bucket's copy, which has
-// already been merged into it. Having given up detail counts as an improvement too, because
-// that is what keeps the bucket's size within the budget.
+// improves reports whether a day's totals in memory (v) should overwrite the bucket's copy
+// (stored), which has already been merged into them. They should if they have counted more. With
+// equal sums, they should if they include a later event, have less usage of unknown time, or have
+// given up more detail to save memory, which also keeps the bucket's size within the budget.
 func (v dayMeta) improves(stored dayMeta) bool {
 	if v.version != stored.version {
 		return v.version > stored.version

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// hourlyDays is how many days, today included, keep their usage broken down by hour. Days go by
-// when the events arrived. It covers a month, plus a margin because the month's first day begins
-// at a different hour in another time zone.
+// hourlyDays is how many days, today included, keep their usage broken down by hour. Usage belongs
+// to the UTC day on which its event arrived. The number covers a month, plus a margin because the
+// month's first day begins at a different hour in another time zone.
 const hourlyDays = 35
 
 // budget bounds the totals of all fleets together (R2315).
@@ -123,8 +123,9 @@ func (d *day) exceedsSmallBounds() bool {
 	return false
 }
 
-// reduce replaces a day with a copy that has less detail. It builds the copy without the lock.
-// Only if an event changes the day meanwhile does it build the copy again, under the lock.
+// reduce replaces a day's totals with a smaller copy that has less detail: no hours, and perhaps
+// only the largest rows. It builds the copy without the lock. Only if an event changes the day
+// meanwhile does it build the copy again, under the lock.
 func (b *FleetTotals) reduce(date Day, to detail) {
 	b.packPages()
 	b.mu.Lock()
@@ -150,9 +151,9 @@ func (b *FleetTotals) reduce(date Day, to detail) {
 	b.changedLocked(date, less)
 }
 
-// closeEarlierDays encodes each open day except the latest, and frees its table. An earlier day
-// is opened when its usage is reassigned, for example to another project or model, or when a
-// clock is wrong.
+// closeEarlierDays encodes each day that is open (decoded into a table for writing), except the
+// latest day, and frees those tables. An earlier day is opened when its usage is reassigned, for
+// example to another project or model, or when a clock is wrong.
 func (b *FleetTotals) closeEarlierDays() {
 	if !b.hasEarlierOpenDay() {
 		return

@@ -2,8 +2,9 @@ package usage
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// maxLateDays is how long before its arrival usage may have happened. The adapter keeps
-// undelivered events for that long; an earlier time is more likely a wrong clock.
+// maxLateDays is the most days by which an event's own time may precede its arrival and still be
+// believed. An agent's adapter keeps undelivered events for that long; an earlier time more likely
+// comes from a wrong clock.
 const maxLateDays = 7
 
 // Change is what one event does to the totals. Its names may share the event's bytes.
@@ -26,7 +27,7 @@ type Spending struct {
 	Amounts
 	Millis int64 // the event's own time, or 0
 
-	// The other fields keep usage from being counted twice after the session's summary, which
+	// The fields below keep usage from being counted twice after the session's summary, which
 	// normally detects duplicates, has been lost. They are compared with the totals' own record of
 	// what they have counted of the session. See [receipt].
 
@@ -37,15 +38,15 @@ type Spending struct {
 	Run        uint64  // a hash of its name, or 0
 	EndsRun    bool    // Reported is the run's total
 	Reported   Amounts // as the event says
-	// Before and After are the [Amounts.Version] of all usage in the session's summary, before
-	// and after this event. A Before that is lower than the last After shows that the summary
-	// was lost.
+	// Before and After are the [Amounts.Version] (the sum of tokens and cost) of all usage in the
+	// session's summary, before and after this event. A Before that is lower than the After of the
+	// session's previous event shows that the summary was lost.
 	Before, After int64
 }
 
 // update is one change to one day's totals: it adds usage, or reassigns usage to other names
-// (person, project, model and so on). Usage that was counted before has already been subtracted;
-// see [receipt].
+// (person, project, model and so on). Its amounts exclude any usage that the totals already have,
+// such as that of a resent event; see [receipt].
 type update struct {
 	at      TimedPlace
 	date    Day // of the arrival

@@ -19,8 +19,9 @@ const (
 type dayMeta struct {
 	written TimedPlace // the latest event that it has counted
 	version int64      // the sum of [Amounts.Version] over all usage; it only grows
-	// coarse is the part of version that was loaded from an outline, the short stored form of a
-	// day. That usage lacks its real time, and perhaps its names.
+	// coarse is how much of version (the day's sum of tokens and cost) was loaded from an outline,
+	// the short stored form of a day. An outline has no hours and room for only so many names, so
+	// that usage lacks its real time, and perhaps its person, project or model.
 	coarse int64
 	detail detail
 }
@@ -39,8 +40,9 @@ type day struct {
 
 	open       *lineTable // nil unless the day is being written
 	extraCells int        // see lineTable
-	// loaded is the last event that came with a stored copy of the day. Events up to there were
-	// not applied one by one, so recentUpdates does not have them.
+	// loaded is the latest event of the stored copy from which this day's totals were loaded.
+	// Events up to that one were not applied one by one, so they are not in recentUpdates, the list
+	// of updates that can be applied again to another copy.
 	loaded TimedPlace
 }
 
@@ -117,8 +119,9 @@ func (d *day) table() *lineTable {
 		p.each(func(names Names, c cell) { t.add(t.lineOf(names), c) })
 		linesAfter = append(linesAfter, len(t.lines))
 	}
-	// The encoded pages can be reused only if each still has the same lines as the table puts on
-	// that page. Two relays that saved different copies can leave pages that overlap.
+	// A day's rows of totals (lines) are stored in pages of pageLines each. The encoded pages can
+	// be reused only if each holds exactly the lines that the decoded table assigns to it. That may
+	// not be so if two relays saved different copies of the day, whose pages overlap.
 	count := (len(t.lines) + pageLines - 1) / pageLines
 	aligned := count == len(d.pages)
 	for i, lines := range linesAfter {
@@ -163,8 +166,9 @@ func (d *day) add(names Names, c cell) Names {
 	return namesOf(d.open.names, d.open.lines[i].key)
 }
 
-// apply makes an update to the day. For an addition, it also replaces the update's names with
-// the day's own copies, so that keeping the update does not keep the event's bytes alive.
+// apply makes an update to the day. For an addition, it also replaces the update's strings (person,
+// project and so on) with the day's own copies, so that keeping the update does not keep the
+// event's bytes alive.
 func (d *day) apply(p *update) {
 	d.written = TimedPlace{p.at.Batch, p.at.Index, max(p.at.Millis, d.written.Millis)}
 	d.version = sum(d.version, p.versionIncrease())
@@ -180,7 +184,7 @@ func (d *day) apply(p *update) {
 
 // absorb adds to this day the usage that only another copy of the day has. It finds that usage by
 // comparing their outlines (short forms without hours), so the added usage has no hours either.
-// Afterwards d has the other copy's version and latest event.
+// Afterwards d has the other copy's version (sum of tokens and cost) and latest event.
 func (d *day) absorb(other *day) {
 	theirs, _ := unpackOutline(other.packedOutline())
 	ours := d.table().outline

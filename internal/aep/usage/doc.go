@@ -1,11 +1,11 @@
-// Package usage keeps each fleet's totals of tokens and cost, for much longer than the log
+// Package usage keeps each fleet's totals of tokens and cost, for much longer than the history
 // keeps the events.
 //
 // # The problem
 //
-// A report may cover a year, but the log keeps events for days. So the totals cannot be
+// A report may cover a year, but the history keeps events for days. So the totals cannot be
 // rebuilt, and their stored copy is often the only one. They must count each event once,
-// although the log is replayed after a restart, several relays write the same totals, and any
+// although the history is replayed after a restart, several relays write the same totals, and any
 // of them may have missed events. Their memory must stay bounded, whatever names publishers send.
 //
 // # How it works
@@ -39,8 +39,8 @@
 //
 // An event is filed under the UTC day of its arrival. Inside that day, a cell says when the
 // usage happened: up to seven days earlier, by the hour. So late usage changes only today's
-// data, and every day covers one stretch of the log. A day has the [TimedPlace] of the last
-// event that it has counted, so the log can be replayed from anywhere.
+// data, and every day covers one stretch of the history. A day has the [TimedPlace] of the last
+// event that it has counted, so the history can be replayed from anywhere.
 //
 // # Running beside release 1.1.0
 //
@@ -57,7 +57,7 @@
 //
 // Copies meet when a relay loads a checkpoint, when two relays share a file, and when a
 // cluster's nodes read their bucket. One rule decides (merge.go): compared at the same place
-// in the log, the copy with the higher version has counted more, and wins.
+// in the history, the copy with the higher version has counted more, and wins.
 //
 // For example, nodes A and B have counted events 1 to 100. A is killed, and the stream drops
 // 101 to 900. A returns, loads its 100 from the bucket, and counts 901 to 950; it has a hole,

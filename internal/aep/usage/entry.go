@@ -50,8 +50,9 @@ const (
 	dimensions
 )
 
-// Overflow replaces the names that do not fit within a day's limits. It is not valid UTF-8, so
-// it cannot collide with a name that a publisher sends.
+// Overflow replaces the names (of people, projects, models and so on) that exceed the size limits
+// of a day's totals. It is not valid UTF-8, so it cannot collide with a name that a publisher
+// sends.
 const Overflow = "\xffother"
 
 // Other is how version 1.1.0 spells Overflow, in what it stores and in its reports.
@@ -138,15 +139,15 @@ type TimedPlace struct {
 }
 
 // covers reports whether totals whose latest event is at s have already counted an event. It
-// compares the times as well as the positions in the log, because a log that was restored from a
-// backup uses batch numbers again.
+// compares the times as well as the positions in the history, because a history that was restored
+// from a backup uses batch numbers again.
 func (s TimedPlace) covers(event TimedPlace) bool {
 	inOrder := event.Batch < s.Batch || (event.Batch == s.Batch && event.Index <= s.Index)
 	return event.Batch != 0 && inOrder && event.Millis <= s.Millis
 }
 
 // compare orders two copies of the same totals by their latest events. It compares the times
-// first, because the time that totals record never decreases, whereas a new log numbers its
+// first, because the time that totals record never decreases, whereas a new history numbers its
 // batches from 1 again.
 func (s TimedPlace) compare(other TimedPlace) int {
 	return cmp.Or(cmp.Compare(s.Millis, other.Millis), cmp.Compare(s.Batch, other.Batch), cmp.Compare(s.Index, other.Index))

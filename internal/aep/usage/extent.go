@@ -62,8 +62,8 @@ func (s *NodeTotals) extentLocked() extent {
 	return x
 }
 
-// continueFromLocked takes over a stored extent that reaches further into the log than the
-// totals in memory do. last is the log's last batch.
+// continueFromLocked takes over a stored extent that reaches further into the history than the
+// totals in memory do. last is the history's last batch.
 func (s *NodeTotals) continueFromLocked(x *extent, last uint64) {
 	s.since = x.since
 	s.through = min(x.through, last)
@@ -77,9 +77,10 @@ func (s *NodeTotals) continueFromLocked(x *extent, last uint64) {
 	}
 }
 
-// extendBackLocked moves the time since which the totals are complete back to that of a stored
-// extent, for each fleet for which that is earlier. The extent must overlap the totals in
-// memory, and its days must have been merged already.
+// extendBackLocked moves the time since which the totals are complete back to that of x, a stored
+// record of which events some saved totals cover. It does so for each fleet for which x's time is
+// earlier. There must be no gap between the events of x and those counted in memory, and the saved
+// totals must have been merged already.
 func (s *NodeTotals) extendBackLocked(x *extent) {
 	own := s.extentLocked()
 	if x.sinceOf("") < own.sinceOf("") {

@@ -15,7 +15,7 @@ type FleetTotals struct {
 	// what has been counted of each recent session
 	receipts receipts
 	since    int64            // in Unix milliseconds; see NodeTotals.since
-	damaged  map[Day]struct{} // days that lack events, which recovery may still find in the log
+	damaged  map[Day]struct{} // days that lack events, which recovery may still find in the history
 	size     size
 	resized  bool // the totals have changed since size was measured
 
@@ -31,7 +31,7 @@ type FleetTotals struct {
 }
 
 // Add applies the change that one event causes. at says where and when the event was stored. A
-// day that has already counted the event is left alone, so the log can be replayed.
+// day that has already counted the event is left alone, so the history can be replayed.
 func (b *FleetTotals) Add(at TimedPlace, change *Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -48,13 +48,14 @@ func (b *FleetTotals) Add(at TimedPlace, change *Change) {
 		p.amounts = b.receipts.correct(at, spent)
 		// Update the day even if the event is a resend and nothing is left to add, so that the day
 		// records the event as counted. The check for resends (receipts.correct) examines each stored
-		// event only once, so a replay of the log would otherwise add the full amounts.
+		// event only once, so a replay of the history would otherwise add the full amounts.
 		if spent.Amounts != (Amounts{}) {
 			updates = append(updates, p)
 		}
 	}
 	// Applying one update marks the event as counted in that day, which would hide the event's
-	// other updates to the same day. So drop the duplicates before applying any.
+	// other updates to the same day. So first drop the updates to days that have already counted
+	// the event, and only then apply the rest.
 	updates = slices.DeleteFunc(updates, func(p update) bool {
 		d := b.days[p.date]
 		return d != nil && d.written.covers(at)
@@ -112,8 +113,9 @@ func (b *FleetTotals) Each(from, to Day, visit func(Total)) {
 	}
 }
 
-// packPages encodes the pages that have changed, and releases the lock after each one. Without
-// a history, Add runs on an event loop, which must not wait while a whole large day is encoded.
+// packPages encodes the pages (stored blocks of a day's totals) that have changed, and releases the
+// lock after each one. On a relay without a history, Add runs on an event loop, which must not wait
+// for the lock while a whole large day is encoded.
 func (b *FleetTotals) packPages() {
 	for range fullBounds.lines / pageLines { // events may change pages as fast as they are packed
 		if !b.packPage() {

@@ -9,8 +9,9 @@ type bounds struct {
 }
 
 var (
-	// fullBounds are a day's normal limits. They fit 2,000 people with 10 projects and 5 models
-	// each, at two lines per combination, since tokens without a cost get a separate line.
+	// fullBounds are the normal size limits of one day's totals. They fit 2,000 people with 10
+	// projects and 5 models each, at two rows (lines) per combination, since tokens without a cost
+	// get a separate row.
 	fullBounds = bounds{lines: 1 << 18, nameBytes: 4 << 20}
 	// smallBounds are those of a day that had to give up memory.
 	smallBounds = bounds{lines: maxOutlineLines, nameBytes: maxOutlineNameBytes}
@@ -63,9 +64,9 @@ func newLineTable(b bounds) *lineTable {
 }
 
 // lineOf returns the index of the line of totals for a combination of names, and adds the line if
-// it is new. Names and lines beyond the table's limits go to Overflow. Room is never freed, so
-// the same names always lead to the same line, and a later reassignment of usage finds the
-// amounts where they were added.
+// it is new. Names and lines beyond the table's limits are counted under the placeholder name
+// Overflow. Nothing is ever removed from the table, so the same names always lead to the same line,
+// and a later reassignment of usage finds the amounts where they were added.
 func (t *lineTable) lineOf(names Names) int {
 	var key lineKey
 	for i, name := range names {

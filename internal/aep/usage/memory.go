@@ -28,9 +28,10 @@ func (b *FleetTotals) Bytes() int64 {
 	return n
 }
 
-// ClosePastDay encodes the latest day and frees its table, if that day is over. Otherwise this
-// happens only when an event of a later day arrives, and a fleet whose events are being refused
-// because its totals take too much memory cannot send one. Never call it on an event loop.
+// ClosePastDay encodes the latest day's totals and frees the table in which they were being
+// updated, if that day is over. Otherwise this happens only when an event of a later day arrives,
+// and a fleet whose events are being refused because its totals take too much memory cannot send
+// one. Never call it on an event loop.
 func (b *FleetTotals) ClosePastDay(now time.Time) {
 	b.mu.Lock()
 	date := b.latestLocked()

@@ -7,13 +7,13 @@ import (
 
 // mergeLocked merges a stored copy of a day (theirs) with the one in memory, and keeps the copy
 // that has counted more. It reports whether the result may lack events: ones that the discarded
-// copy had, or ones that a replay will skip because a summary that was saved with the stored
-// copy has them. readUpTo is the last batch that this node has read.
+// copy had, or ones that a replay of the history will skip because a session summary that was saved
+// with the stored copy already includes them. readUpTo is the last batch that this node has read.
 //
 // A day's version, the sum of its tokens and cost, only grows. So of two copies that have read
-// equally far in the log, the one with the lower version has missed something. Being later in the
-// log proves nothing: a node that restarts after retention has dropped its unread events has the
-// latest event, but the lowest version.
+// equally far in the history, the one with the lower version has missed something. Being later in
+// the history proves nothing: a node that restarts after retention has dropped its unread events
+// has the latest event, but the lowest version.
 //
 // The copy with the higher version may have less detail, though, as when release 1.1.0 has added
 // usage to the day's short stored form (outline), which has no hours. The more detailed copy is
@@ -25,7 +25,7 @@ func (b *FleetTotals) mergeLocked(date Day, theirs *day, readUpTo uint64) (lacks
 		b.changedLocked(date, theirs)
 		return false
 	}
-	// To compare both copies at the same place in the log, credit the stored one with the
+	// To compare both copies at the same place in the history, credit the stored one with the
 	// updates that this node has made since it was written.
 	since := b.recent.after(date, theirs.written)
 	caughtUp := theirs.dayMeta
@@ -68,8 +68,9 @@ func (b *FleetTotals) mergeLocked(date Day, theirs *day, readUpTo uint64) (lacks
 }
 
 const (
-	// recentMillis is how long an update is remembered. A node reads the bucket every few
-	// seconds, so another node's copy of a day is seldom older than this.
+	// recentMillis is how long a node remembers an update to its totals, so that it can apply it
+	// again to another node's copy of the day. Nodes read those copies from the cluster's bucket
+	// every few seconds, so a copy is seldom older than this.
 	recentMillis = 45_000
 	// maxRecentUpdates take about 5 MB.
 	maxRecentUpdates = 1 << 15
@@ -114,7 +115,7 @@ func (r *recentUpdates) drop(n int) {
 func (r *recentUpdates) reaches(s TimedPlace) bool { return r.isKept && s.compare(r.dropped) >= 0 }
 
 // after returns the updates to a day that were made after the event at s. It compares times
-// first, because the updates from a log that has been replaced may have higher batch numbers
+// first, because the updates from a history that has been replaced may have higher batch numbers
 // than newer ones.
 func (r *recentUpdates) after(date Day, s TimedPlace) (updates []update) {
 	for _, p := range r.updates {

@@ -25,7 +25,7 @@ type NodeTotals struct {
 	first   Day // earlier days are not kept
 	// since is the time, in Unix milliseconds, from which the totals lack no event. A fleet may
 	// have a later time of its own. 0 means that the time is not known yet, and will be that of
-	// the log's next record.
+	// the history's next record.
 	since   int64
 	through uint64 // each batch up to this one is counted, or since accounts for its loss
 	lost    uint64 // no fleet's totals lack a batch after this one
@@ -151,12 +151,12 @@ func (s *NodeTotals) CompleteSince(fleets ...*FleetTotals) time.Time {
 	return time.UnixMilli(since).UTC()
 }
 
-// NoteLoss records that the log's batches up to a number cannot be read. Unless the totals have
-// already counted them, they are complete only from after the loss. fleet says whose batches
-// they were, or is "" for any fleet.
+// NoteLoss records that the history's batches up to a number cannot be read. Unless those batches
+// have already been counted, the totals are complete only from after the loss. fleet says whose
+// batches were lost, or is "" for any fleet.
 //
 // millis returns a time after which none of the lost batches was stored, or 0 for the time of
-// the log's next record. It may have to read the log, so it is called only when needed.
+// the history's next record. It may have to read the history, so it is called only when needed.
 func (s *NodeTotals) NoteLoss(fleet string, batch uint64, millis func() int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,9 +189,9 @@ func (s *NodeTotals) NoteLoss(fleet string, batch uint64, millis func() int64) {
 	}
 }
 
-// Begin sets the time from which the totals are complete to the start of the log, unless that
-// time is known already. millis is called only if it is needed. It returns when the oldest
-// record was stored, or 0 for an empty log.
+// Begin sets the time from which the totals are complete to the start of the history, unless that
+// time is known already. The function millis, which is called only if needed, returns when the
+// oldest record was stored, or 0 for an empty history.
 func (s *NodeTotals) Begin(millis func() int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,9 +208,10 @@ func (s *NodeTotals) Advance(batch uint64) {
 	s.through = max(s.through, batch)
 }
 
-// ChangeLog records that the log has been replaced by another, whose batch numbers start over.
-// With a cluster's bucket, the totals outlive their log and are kept. Without one they belong
-// to the old log, so they are dropped from memory; the checkpoint is not changed.
+// ChangeLog records that the history has been replaced by another, whose batch numbers start over.
+// If a cluster's key-value bucket stores the totals, they outlive their history and are kept,
+// unless no batch has been counted yet. Otherwise they are dropped from memory; the checkpoint is
+// not changed.
 func (s *NodeTotals) ChangeLog() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,9 +19,10 @@ const (
 	fixedIDs
 )
 
-// outline is the short stored form of a day, which release 1.1.0 also reads and writes. It has
-// no hours, at most about maxOutlineLines lines, and the name Other for what does not fit. Its
-// sum is exact.
+// outline is the short stored form of a day's totals, which release 1.1.0 also reads and writes. It
+// has no hours, and at most about maxOutlineLines rows, one for each combination of person,
+// project, model and so on. Usage that does not fit is counted under the name Other, so the day's
+// sum is still exact.
 type outline struct {
 	written TimedPlace // the latest event that it has counted
 	names   [dimensions][]string

@@ -2,17 +2,20 @@ package usage
 
 import "github.com/sluice-relay/sluice/internal/lib/fields"
 
-// formatVersion is the version of the stored format of pages, receipts and the bucket's items.
-// Later releases must go on reading it: once retention has removed the events, these items
-// cannot be rebuilt.
+// formatVersion is the version of the format in which detailed daily totals (pages), records of
+// what was counted of each session (receipts) and the items of a cluster's bucket are stored. Later
+// releases must go on reading it: once retention has removed the events, these items cannot be
+// rebuilt.
 const formatVersion = 1
 
-// pageLines is how many lines a page has, except a day's last. A save rewrites only the
-// pages that have changed. With usual names, one takes 20 to 60 KiB.
+// pageLines is how many rows of a day's totals are stored together as one page; the day's last page
+// may have fewer. A save rewrites only the pages that have changed. With names of usual length, a
+// page takes 20 to 60 KiB.
 const pageLines = 1024
 
-// page is the stored form of up to pageLines consecutive lines of a day, with all their names
-// and hours. It can be decoded without the day's other pages.
+// page is the stored form of up to pageLines consecutive rows (lines) of a day's totals. Each row
+// has the hourly usage of one combination of person, project, model and so on. A page includes
+// those names, so it can be decoded without the day's other pages.
 type page struct {
 	// The day's metadata when the page was last encoded.
 	dayMeta

@@ -13,10 +13,10 @@ const maxOpenRuns = 8
 // receipt records what the totals have counted of one session, so that nothing is counted twice
 // if the session's summary is lost (R2316).
 //
-// Normally the summary filters out duplicates, but totals last longer than summaries do. After
-// a deletion, a lost checkpoint or a new stream, the session gets a new, empty summary. That
-// would count the events that the adapter resends, and a run's final total although the totals
-// already have the run's partial reports.
+// Normally the summary filters out duplicates, but totals last longer than summaries do. After a
+// deletion, a lost checkpoint or a replaced history, the session gets a new, empty summary. That
+// summary would count again the events that the agent's adapter resends. It would also count a
+// run's final total in full, although the totals already have the run's partial reports.
 //
 // A receipt detects the loss when the summary's usage is lower than it was at the previous
 // event. Until then it filters nothing, so a missing or outdated receipt does no harm.
@@ -104,8 +104,9 @@ func (r *receipt) addPart(s *Spending) {
 	run.parts = run.parts.Plus(part)
 }
 
-// endRun returns what a run's final total adds to the totals. If a summary that has since been
-// lost counted some of the run's partial reports, the new summary cannot subtract those, so
+// endRun returns how much to add to the totals for the event that reports a run's final usage.
+// Normally the session's summary has subtracted the run's earlier partial reports. If some of those
+// were counted by a summary that has since been lost, the new summary cannot subtract them, so
 // endRun does.
 func (r *receipt) endRun(s *Spending) Amounts {
 	i := r.indexOfRun(s.Run)

@@ -130,7 +130,7 @@ func describeReceipts(c *fields.Codec, list *[]receipt) {
 
 // merge reads a stored page of receipts, and takes those that are newer than the ones in memory.
 // A receipt records what has been counted of one session, so that resent events are not counted
-// twice. merge ignores receipts that were updated after the log's batch upTo: this node has yet
+// twice. merge ignores receipts that were updated after the history's batch upTo: this node has yet
 // to read those events, and only its older receipt can tell which of them are resends. It reports
 // whether the stored page needs no rewrite, because it lacks nothing and has no expired receipt.
 func (rs *receipts) merge(number int, data []byte, upTo uint64) (mayStay bool) {

@@ -87,9 +87,10 @@ func (s *storedDay) equal(other *storedDay) bool {
 	return other != nil && bytes.Equal(s.outline, other.outline) && maps.EqualFunc(s.pages, other.pages, bytes.Equal)
 }
 
-// copies decodes the day's full form (pages) and its short form (outline), and returns how many
-// of these two forms are damaged. Normally they agree, and give one copy of the day. If release
-// 1.1.0 has added to the outline, each gives a copy of its own.
+// copies decodes a day's two stored forms, full (pages) and short (outline). It returns the
+// distinct copies of the day that they hold, and how many of the forms are damaged. Normally the
+// forms agree, and give one copy. If they differ, as when release 1.1.0 has added to the outline,
+// each gives a copy of its own.
 func (s *storedDay) copies() (copies []*day, damaged int) {
 	var paged *day
 	if len(s.pages) > 0 {
@@ -127,11 +128,11 @@ type Loaded struct {
 	Behind   bool // a day lacks events that the checkpoint's summaries have
 }
 
-// NeedsRecount reports whether the log may have usage that a start from the checkpoint misses.
+// NeedsRecount reports whether the history may have usage that a start from the checkpoint misses.
 func (l Loaded) NeedsRecount() bool { return l.NoExtent || l.Damaged > 0 || l.Behind }
 
 // Load merges a checkpoint's items into the totals in memory, at the start of a recovery and
-// before the log is replayed. last is the log's last batch.
+// before the history is replayed. last is the history's last batch.
 func (s *NodeTotals) Load(items []history.Item, last uint64) (loaded Loaded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,13 +168,13 @@ func NamesSince(millis int64) (first, before string) {
 }
 
 // Adopt merges the daily totals and the receipts (per-session records that detect resent events)
-// saved by another relay that is further ahead in the log. Its copy of a day may end with the
+// saved by another relay that is further ahead in the history. Its copy of a day may end with the
 // same event as this relay's and still have more, if a deletion erased events before this relay
 // read them.
 //
-// items must include each day with events that this relay has yet to read. The adopted receipts
-// have already seen those events and will not check them for resends again, so the days must have
-// them too.
+// items must include the totals of each day with events that this relay has yet to read. The
+// adopted receipts have already seen those events and will not check them for resends again, so the
+// daily totals must already include them too.
 func (s *NodeTotals) Adopt(items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,9 +209,9 @@ func groupByDay(items []history.Item) map[dayKey]*storedDay {
 	return days
 }
 
-// loadDayLocked merges a stored day, and notes that the next save must compare it. It reports how
-// many of the day's two stored forms (short and full) are damaged, and whether the result may
-// lack events.
+// loadDayLocked merges a day's stored totals into memory, and notes that the next save must check
+// whether the result differs from what is stored. It reports how many of the day's two stored forms
+// (short and full) are damaged, and whether the result may lack events.
 func (s *NodeTotals) loadDayLocked(key dayKey, stored *storedDay) (damaged int, lacksEvents bool) {
 	b := s.ofLocked(key.fleet)
 	b.mu.Lock()
@@ -231,7 +232,7 @@ func (s *NodeTotals) loadDayLocked(key dayKey, stored *storedDay) (damaged int, 
 	return damaged, lacksEvents || b.days[key.date] == nil
 }
 
-// noteDamagedLocked records that a day lacks events, which the replay of the log may still
+// noteDamagedLocked records that a day lacks events, which the replay of the history may still
 // supply.
 func (s *NodeTotals) noteDamagedLocked(key dayKey) {
 	b := s.ofLocked(key.fleet)
@@ -286,7 +287,7 @@ func (s *NodeTotals) loadExtentLocked(data []byte, last uint64) (intact bool) {
 	return true
 }
 
-// Recounted records that the log has been replayed for the days that lacked events, so they no
+// Recounted records that the history has been replayed for the days that lacked events, so they no
 // longer count as damaged.
 func (s *NodeTotals) Recounted() {
 	s.mu.Lock()
@@ -381,11 +382,11 @@ func (b *FleetTotals) changesLocked(fleet string, date Day, withPages bool) (ite
 // from empty (a damaged one).
 func differs(a, b []byte) bool { return (a == nil) != (b == nil) || !bytes.Equal(a, b) }
 
-// ReceiptKeys returns the keys of the pages of receipts that have changed since they were saved,
-// or of all pages if whole is set. A receipt records what the totals have counted of one session.
-// A save writes these pages once, before the summaries. Writing them again with each part of the
-// save, as it does the days, would cost a busy fleet a megabyte each time. There are no keys if a
-// cluster's bucket keeps the receipts.
+// ReceiptKeys returns the keys of the pages of receipts that have changed since they were saved, or
+// of all pages if whole is set. A receipt records what the totals have counted of one session. A
+// save writes these pages once, before the session summaries. Writing them again with each group of
+// summaries that it writes, as it does the daily totals, would cost a busy fleet a megabyte each
+// time. There are no keys if a cluster's bucket keeps the receipts.
 func (s *NodeTotals) ReceiptKeys(whole bool) (keys []history.ItemKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
