@@ -20,9 +20,10 @@ type Counts struct {
 // Counts returns the current numbers of all fleets. Any goroutine.
 func (o Overview) Counts() Counts { return o.count(o.hub.All()) }
 
-// CountsFor returns the numbers of the fleets that g sees, and true. The numbers cannot be
-// restricted to a filter, so a grant with a filter gets only the uptime, and false. So does a
-// grant that may neither observe nor operate. Any goroutine.
+// CountsFor returns the counts of sessions, subscribers and connections in the fleets that the
+// grant g sees, and true. The counts cannot be restricted to a filter, so a grant with a filter
+// gets only the uptime, and false. So does a grant that has neither the observe nor the operate
+// right. Any goroutine.
 func (o Overview) CountsFor(g *auth.Grant) (Counts, bool) {
 	if g.Filter != nil || (!g.Can(auth.Observe) && !g.Can(auth.Operate)) {
 		return o.count(nil), false

@@ -67,8 +67,9 @@ func (s *Queries) LastEvents(queue *Queue, name string, q Query) ([]byte, error)
 		s.store.Boot(), found.join(), summary.PositionText(name, at), found.more, members, next.members(found.more)), nil
 }
 
-// collect fills a page from both the session's buffer and the history. It needs the buffer
-// too, because that may have events which the history has already trimmed.
+// collect fills a page with a session's events, from both its buffer in memory and the history on
+// disk. It needs the buffer too, because that may have events which the history has already
+// trimmed.
 func (s *Queries) collect(queue *Queue, p *eventPage, f *hub.Fleet, table *summary.Table, name string) error {
 	head := s.store.Head()
 	// After a restore, or a restart without a history, the page token's cursor refers to

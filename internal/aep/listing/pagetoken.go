@@ -10,13 +10,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// PageToken says where the next page of a query begins (R841). It grants nothing.
-// As text it is the cursor, a dot, and the other fields in URL-safe base64.
+// PageToken says where the next page of a query begins (R841). It confers no access rights. Its
+// text form is the history cursor of the first page, a dot, and the other fields in URL-safe
+// base64.
 type PageToken struct {
 	cursor history.Cursor // of the first page
-	// In a list of sessions, at is where the latest event of the last listed session is
-	// stored. In a list of events, it is the highest batch that holds an event for a later
-	// page.
+	// In a list of sessions, at is a location in the history: the next page has the sessions that
+	// were last written before it. In a list of events, at.Batch is the highest batch of the
+	// history that may hold an event for a later page.
 	at    summary.Place
 	below eventKey // the earliest listed event
 	fleet string   // whose events are listed

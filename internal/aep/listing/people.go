@@ -14,9 +14,10 @@ const latestCount = 100
 // personSessions has a person's sessions, as indexes into a list.
 type personSessions []int
 
-// byTurns yields the indexes of the matching sessions in round-robin order by person: each
-// person's first session, then each person's second, and so on (R1864). It calls matches
-// lazily, only for the sessions that it reaches.
+// byTurns yields the indexes of the matching sessions in round-robin order by person: each person's
+// first session, then each person's second, and so on (R1864). For a page size of up to
+// latestCount, it keeps the list's order instead. It calls matches lazily, only for the sessions
+// that it reaches.
 func (r *lister) byTurns(list []listed, matches func(i int) bool) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		for people := r.byPerson(list); len(people) > 0; {

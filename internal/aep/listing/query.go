@@ -69,9 +69,9 @@ type Queue struct {
 	unsent  *serve.Budget
 	cache   atomic.Pointer[listCache] // of the latest list, or nil
 
-	// Each kind of long query has its own lock or semaphore, so that it never waits for a
-	// query of another kind to finish. A query takes at most one of these, and takes it before
-	// mu.
+	// Each kind of long query (a session's events, a list of sessions without since, and one with
+	// since) has its own lock or semaphore, so that it never waits for a query of another kind to
+	// finish. A query takes at most one of these, and takes it before mu.
 	reading                chanlock.Mutex // held while a session's events are read
 	plainLists, sinceLists chan struct{}  // semaphores
 

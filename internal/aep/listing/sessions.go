@@ -33,8 +33,8 @@ func (l listed) place() summary.Place { return summary.PlaceOf(l.written) }
 
 func (l listed) table() *summary.Table { return cmp.Or(l.cataloged, l.fleet.Summaries) }
 
-// text returns the session's JSON for the list. It adds the members that can change without an
-// event, such as whether the session is claimed, to those in l.members.
+// text returns the session's JSON for the list. To l.members, it adds the members that can change
+// without an event, such as whether the session's agent is connected for commands.
 func (l listed) text(filter *aep.Filter, ceiling aep.Ceiling, remote control.RemoteClaims) []byte {
 	return l.table().Listed(l.Name, l.members, filter, ceiling, remote.ClaimOn(l.fleet, l.Name))
 }
@@ -70,8 +70,9 @@ func (s *Queries) claimsOn(g *auth.Grant, list []listed) control.RemoteClaims {
 	return s.router.ClaimsElsewhere(g, names)
 }
 
-// lister describes sessions from their buffers, as GET /sessions without since does. It reads
-// only the buffers that have changed since the previous list in the same Queue. The caller
+// lister builds the JSON descriptions of sessions from their buffers of recent events, as GET
+// /sessions without since does. Where it can, it reuses those of the previous list in the same
+// Queue, if the filter and capture level are the same and the buffer has not changed. The caller
 // holds the Queue's mu.
 type lister struct {
 	Query
@@ -162,9 +163,9 @@ func (r *lister) bufferedSessions() (list []listed) {
 	return list
 }
 
-// choose sorts a list by the latest write, and returns the sessions that may fit on its page.
-// The result is in order of priority (see byTurns), so if the page turns out to be too large,
-// the last ones are left out.
+// choose sorts a list of sessions by their latest write, and returns those that may fit on a page.
+// The result is in order of priority, which for a large page is round-robin by person (see
+// byTurns). If the page turns out to be too large, the caller leaves out the last ones.
 func (r *lister) choose(list []listed) (chosen []listed, more bool) {
 	filtered := r.Grant.Filter != nil
 	if filtered { // the order must not reveal hidden events
@@ -223,9 +224,10 @@ func (r *lister) omitsInMemory(f *hub.Fleet) bool {
 	return false
 }
 
-// omitsCataloged is like omitsInMemory, for the summaries in the catalog on disk. A list
-// without since must not fail when the disk does, and must not scan the catalog each time. So
-// if the index cannot tell or the read fails, the result is true. It blocks.
+// omitsCataloged reports whether the disk has a summary that the reader may see, but that GET
+// /sessions without since leaves out because the session has no buffered events. That request must
+// not fail when the disk does, and must not scan all stored summaries each time. So if their index
+// cannot tell or the read fails, the result is true. It blocks.
 func (s *Queries) omitsCataloged(q Query) bool {
 	return slices.ContainsFunc(q.Fleets, func(f *hub.Fleet) bool {
 		found, err := s.store.ReadCatalog(q.Grant.Fleet, derived.CatalogQuery{Fleet: f, Filter: q.Filter, Unbuffered: true, IndexedOnly: true})

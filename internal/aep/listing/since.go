@@ -89,9 +89,9 @@ func listedOf(f *hub.Fleet, m summary.LastWrite) listed {
 	return listed{Info: session.Info{Name: m.Session}, fleet: f, written: history.Cursor{Batch: m.At.Batch, Index: m.At.Index}}
 }
 
-// addSince adds to the list those of a fleet's sessions in memory that were written since
-// millis. It uses a session's summary if the reader may see that, and otherwise the matching
-// events in the session's buffer (R846).
+// addSince adds to the list those of a fleet's sessions in memory that were written since the Unix
+// time millis. It uses a session's summary if the reader's filter matches all of the session's
+// events, and otherwise the matching events in the session's buffer (R846).
 func (r *lister) addSince(list *sinceList, f *hub.Fleet, millis int64) {
 	recent := r.s.store.Since(millis)
 	isWanted := func(at summary.Place, millis int64) bool {

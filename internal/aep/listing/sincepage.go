@@ -11,9 +11,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// maxAheadBytes bounds the session descriptions that are built early, because their batch is
-// being read anyway, before it is known whether they fit on the page. It is twice what a page
-// can hold, so a batch rarely has to be read again.
+// maxAheadBytes bounds the session descriptions that are built before it is known whether they fit
+// on the page. A description needs the session's last event, so reading one batch of events from
+// disk describes all sessions whose last event is in it. The limit is twice what a page can hold,
+// so a batch rarely has to be read again.
 const maxAheadBytes = 2 * maxQueryBytes
 
 // batchReader is the part of the store that a sincePage needs.

@@ -30,8 +30,9 @@ func MayReadUsage(g *auth.Grant, fleet string) error {
 
 // Usage returns the body of GET /usage, for all fleets that g sees or for the named one.
 func (s *Queries) Usage(queue *Queue, g *auth.Grant, fleet string, q breakdown.Query, outdated string) (body []byte) {
-	// Sort the fleets by name, so that all nodes give the same report. Each node learns of
-	// fleets in its own order, and the order decides which groups are merged into "other".
+	// Sort the fleets by name, so that all nodes give the same report. Each node learns of fleets
+	// in its own order, and the order decides which of the report's groups are merged into the
+	// catch-all group "other" when there are too many.
 	fleets := slices.SortedFunc(slices.Values(s.hub.FleetsOf(g)), func(a, b *hub.Fleet) int { return strings.Compare(a.Name, b.Name) })
 	s.InTurn(queue, func() {
 		b := breakdown.NewBuilder(q, queue.turn.Yield)

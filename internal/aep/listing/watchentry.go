@@ -100,9 +100,9 @@ func (c *rowChange) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
 	return wsframe.AppendText(dst, c.to.AppendFrame(nil, entry.Ceilings[f/rowWires]))
 }
 
-// RowSelector selects the changes of rows that a watch gets. It implements fanout.Selector. It
-// does not refer to a grant, so viewers with equal filters can share a fan-out group and a
-// snapshot even if their grants differ.
+// RowSelector selects the changes to the live session list that one watch (a subscription to that
+// list) receives. It implements fanout.Selector. It does not refer to a grant, so viewers with
+// equal filters can share a fan-out group and a snapshot even if their grants differ.
 type RowSelector struct {
 	fleet     *hub.Fleet  // nil for all
 	events    *aep.Filter // must match all of the session's events (R1125)

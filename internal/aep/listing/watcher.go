@@ -23,9 +23,9 @@ const (
 	holdShare = 10
 )
 
-// Watcher is the state of a connection that has asked to watch the session list. It stays when
-// a socket ends or replaces its watch, so that requestGap also applies from one watch to the
-// next. Owned by its loop.
+// Watcher is the state of a connection that has asked to watch the live session list. It stays when
+// the connection ends or replaces its watch, so that the minimum time between snapshots
+// (requestGap) also applies from one watch to the next. Only the connection's event loop uses it.
 type Watcher struct {
 	// Immutable after construction.
 	s     *Watches
@@ -65,8 +65,9 @@ func (v *Watcher) Ping() {
 	v.peer.Urgent(entry.AppendMessage(nil, v.wire, aep.AppendPing(nil, v.peer.Now().UnixMilli())))
 }
 
-// FollowOwners sends a new snapshot if owners have been turned on or off in the watcher's
-// fleet, because a snapshot says whose sessions the viewer may answer (R1715). v may be nil.
+// FollowOwners sends a new snapshot of the session list if the restriction of sessions to their
+// owners has begun or ceased to apply to this viewer. A snapshot says whose sessions' questions the
+// viewer may answer (R1715), so the previous one is then wrong. v may be nil.
 func (v *Watcher) FollowOwners() {
 	if !v.Watching() {
 		return
@@ -109,8 +110,9 @@ func (v *Watcher) request() {
 	v.s.requestSnapshot(snapshotRequest{v, v.generation, v.Selector.fleet})
 }
 
-// start sends a snapshot, followed by the changes from log position next on. It does nothing
-// if the watch has been replaced since it asked for the snapshot.
+// start sends a snapshot of the session list, followed by the changes in the in-memory log from
+// position next on. It does nothing if generation is out of date: the client has ended or replaced
+// its watch since it asked for the snapshot.
 func (v *Watcher) start(generation int, parts []*fanout.Snapshot, next stream.Pos) {
 	if generation != v.generation {
 		return

@@ -19,9 +19,9 @@ const (
 	// passGap is the least time between two passes over the sessions whose questions have
 	// changed, so that a burst of questions is sent in batches.
 	passGap = 2 * time.Millisecond
-	// After a round of snapshots, the next round waits for snapshotGap. If the round was
-	// expensive, it waits snapshotPauseFactor times as long as scanning or copying the tables
-	// took, which bounds the CPU time spent on snapshots. All watchers that ask meanwhile
+	// After a round of snapshots of the session list, the next round waits for snapshotGap. If the
+	// round was expensive, it waits snapshotPauseFactor times as long as scanning or copying the
+	// rows took, which bounds the CPU time spent on snapshots. All watchers that ask meanwhile
 	// share the next round (R1128).
 	snapshotGap         = 20 * time.Millisecond
 	snapshotPauseFactor = 4
@@ -249,9 +249,9 @@ func (t *Watches) dropIdlePostings() {
 	}
 }
 
-// takeQuestions hands each table the sessions whose questions have changed, which are sent
-// without waiting for a tick. It reports whether it had to skip a table that is still busy
-// with earlier changes.
+// takeQuestions queues row updates for the sessions whose questions to a person have changed. These
+// are sent without waiting for the periodic update. It reports whether it had to skip a fleet's row
+// table, because that is still busy with earlier such updates or with its first rows.
 func (t *Watches) takeQuestions() (left bool) {
 	t.followFleets()
 	for f, table := range t.tables {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// rowsPerTurn is how many sessions one fleet's table updates before another fleet's may
-	// have a turn. It bounds how long a large fleet can delay a small one's rows.
+	// rowsPerTurn is how many rows of the live session list are updated for one fleet before
+	// another fleet may have a turn. It bounds how long a large fleet can delay a small one's rows.
 	rowsPerTurn = 64
 	// loopPoll is how often a table that waits for the loops to match its rows checks their
 	// progress.
@@ -23,9 +23,10 @@ const (
 	heldRows = 256
 )
 
-// backlog has the changed sessions whose rows a fleet's table has yet to update. Changes are urgent
-// (to questions) or routine, and the table fetches more of a kind only when it has applied the
-// earlier ones. So the limits on the number of session summaries also bound the backlog.
+// backlog has the changed sessions whose rows in the session list a fleet's table has yet to
+// update. Changes to questions are urgent; routine ones are fetched for a periodic update or a
+// snapshot. The table fetches more of either kind only when it has applied the earlier ones, so the
+// limits on the number of session summaries also bound the backlog.
 type backlog struct {
 	urgent  []string // sessions whose questions have changed
 	routine []string // those of a tick, or those that a snapshot waits for

@@ -78,8 +78,9 @@ func runKey(ev *aep.Event) (uint64, bool) {
 	return ^xxhash.Sum64(run.AppendString(buf[:0])), ok
 }
 
-// runName returns a copy of the name of an event's run. It returns "" if the name is too long
-// to keep, because a truncated name would not identify the run.
+// runName returns a copy of an event's "run" attribute, which names the piece of the agent's work
+// that the event belongs to. It returns "" if there is none, or if the name is too long to keep,
+// because a truncated name would not identify the run.
 func runName(ev *aep.Event) string {
 	run, _ := ev.Lookup("run")
 	var buf [64]byte
@@ -89,16 +90,18 @@ func runName(ev *aep.Event) string {
 	return ""
 }
 
-// add takes an event. seen says that an earlier one had the same position.
+// add updates the session's state with an event. seen says that an earlier event had the same
+// position (epoch and sequence number).
 //
-// Events can arrive late and more than once, so add compares positions and does not trust
-// the order of arrival. For example, the answer at seq 8 may come before its question at
-// seq 7. The answer is then kept among the closings, where the question finds it and stays
-// closed. Likewise a resent question does not open again.
+// Events can arrive late and more than once, so add compares positions and does not trust the order
+// of arrival. For example, the answer at seq 8 may come before its question at seq 7. The answer is
+// then remembered, so the question counts as closed when it arrives. Likewise a resent question
+// does not open again.
 func (a *activity) add(ev *aep.Event, seen bool) {
 	m, typ := boundary{at: a.occurrenceOf(ev)}, ev.Type()
-	// An open question keeps its first text. Otherwise any publisher could replace it under
-	// the same id, and have a person approve something that the agent did not ask.
+	// An open question (an agent's unanswered request to a person) keeps its first text. Otherwise
+	// any publisher could replace it under the same id, and have a person approve something that
+	// the agent did not ask.
 	isRepeat := typ == "attention.requested" && a.work.takeRepeat(ev)
 	// A command may be acknowledged after the end, and usage or a title reported.
 	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") || typ == aep.TypeUsage || typ == aep.TypeTitled {

@@ -13,9 +13,9 @@ import (
 const maxCatalogIndexBytes = 64 << 20
 
 // CatalogIndex lets a filtered list of sessions find the summaries that are only in the catalog
-// on disk, without reading them all. It has an entry for each such summary, from the newest
-// back to its Reach. A list extends it further back as needed, and a summary that is evicted
-// from memory is added at once. Any goroutine may use it, except an event loop.
+// (the summaries on disk), without reading them all. It covers them from the most recently written
+// back to a point in time, its Reach. A list query extends it further back as needed, and a summary
+// that is evicted from memory is added at once. Any goroutine may use it, except an event loop.
 type CatalogIndex struct {
 	table *Table // immutable
 
@@ -84,8 +84,9 @@ func (t *Table) noteUncatalogedLocked() {
 	}
 }
 
-// Reach returns how far back the index goes, and whether there is room to extend it. A quarter
-// of its memory is reserved for summaries that are evicted later.
+// Reach returns the earliest write of a summary that the index covers, and whether the index has
+// room for older ones. A quarter of its memory limit is reserved for summaries that are later
+// evicted from memory to disk.
 func (x *CatalogIndex) Reach() (_ Reach, hasRoom bool) {
 	x.table.mu.Lock()
 	defer x.table.mu.Unlock()

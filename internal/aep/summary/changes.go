@@ -14,11 +14,11 @@ type changes struct {
 	all             bool // any row may have changed; the sets are incomplete
 }
 
-// TakeChanges returns the sessions whose rows may have changed, appeared or disappeared since
-// the last call. With tick, which the periodic update sets, it first ages the rows and then
-// returns all such sessions. Without it, it returns only those whose questions have changed. If
-// all is true, names is incomplete, and the caller must compare all rows. Do not call it on an
-// event loop.
+// TakeChanges returns, and then forgets, the sessions whose rows in the live session list may have
+// changed, appeared or disappeared. With tick, which the periodic update sets, it first looks for
+// rows that have changed or expired with time, and returns every changed session. Without tick, it
+// returns only those whose questions to a person have changed. If all is true, names is incomplete,
+// and the caller must compare all rows. Do not call it on an event loop.
 func (t *Table) TakeChanges(tick bool) (names []string, all bool) {
 	if tick {
 		t.sweep(time.Now().UnixMilli(), false)

@@ -101,11 +101,12 @@ func descriptionOf(events []*aep.Event, owner string) Description {
 	return d
 }
 
-// Describe returns the JSON members of a session for the plain list of sessions, or nil if it
-// is not listed. held are the session's buffered events that match the filter, in order. The
-// state and the questions come from the summary if the filter lets the reader see it, because
-// the buffer may have dropped the events that decide them (R844). cacheable says that the
-// result can change only through an event, not with time.
+// Describe returns the members of a session's JSON object for GET /sessions without since. held are
+// the session's buffered events that match the filter, in order. The result is nil if there are
+// none, unless the reader may see an unanswered question in the summary. If the filter matches all
+// of the session's events, the state and the questions normally come from the summary, because the
+// buffer may have dropped the events that decide them (R844). cacheable says that the result can
+// change only through an event, not with time.
 func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, ceiling aep.Ceiling) (members []byte, cacheable bool) {
 	d, stored := t.Description(name, filter)
 	switch {
@@ -130,9 +131,9 @@ func (t *Table) Describe(name string, held []*aep.Event, filter *aep.Filter, cei
 	return members, !mayFallSilent
 }
 
-// Listed returns a session's JSON object for a list. It adds to members the values that can
-// change without an event, such as whether the agent is connected. If the filter does not let
-// the reader see the summary, it adds only the fleet and whether the session is claimed
+// Listed returns a session's JSON object for a list. To members, the JSON that is derived from
+// events, it adds the values that can change without an event. Unless the filter matches all of the
+// session's events, those are only the fleet and whether the agent is connected for commands
 // (R1109).
 func (t *Table) Listed(name string, members []byte, filter *aep.Filter, ceiling aep.Ceiling, cl Claim) []byte {
 	b := append(append(make([]byte, 0, len(members)+256), '{'), members...)

@@ -7,19 +7,20 @@ import (
 )
 
 const (
-	// keptFor coordinates expiry between relays that share a history file. From keptFor before a
-	// summary would expire, a relay that knows its agent to be alive writes the current time
-	// into the stored summary. The other relays do not erase it for keptFor after that time
-	// (R1610).
+	// keptFor stops relays that share a history file from expiring the summary of a session whose
+	// agent is alive on another relay. Starting keptFor before the summary would expire, the relay
+	// that knows the agent to be alive writes the current time into the stored summary. The other
+	// relays do not erase it until keptFor after that time (R1610).
 	keptFor = 75 * time.Second
 	// agingStep is how many summaries Aging looks at under the lock.
 	agingStep = 1024
 )
 
-// Aging finds the summaries in memory that may expire: silent lists the sessions that were last
-// written before the time before, and whose agents are gone. Summaries that are old or nearly
-// so, but whose agents are alive, are marked to be kept, and kept reports that such marks need
-// saving. Times are in Unix milliseconds.
+// Aging finds the summaries in memory that may expire. silent lists the sessions that were last
+// written before the cutoff, before, and that have ended or whose agents are gone. If a summary is
+// past or near the cutoff but its agent is alive, Aging stamps it with now, which tells other
+// relays not to erase it. kept reports that there are such stamps to save. Times are in Unix
+// milliseconds.
 func (t *Table) Aging(before, now int64) (silent []string, kept bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -68,9 +69,10 @@ func (t *Table) Expire(name string, before, now int64) {
 	t.eraseLocked(name)
 }
 
-// Displace erases a stored summary to make room in the catalog, and reports whether it did. It
-// leaves the summary alone if the session is open and claimed, or has changed since it was
-// stored. As with Forget, later summaries of unknown sessions may then be incomplete.
+// Displace erases a summary to make room in the catalog on disk, and reports whether it did. It
+// spares a summary that has changed since it was stored, or whose session has not ended and has an
+// agent connected for commands. After an erasure, a session that first appears in mid-stream may be
+// flagged as incomplete, because it could be the erased one.
 func (t *Table) Displace(it history.Item) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

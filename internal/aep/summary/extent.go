@@ -6,9 +6,10 @@ import (
 )
 
 const (
-	// A zone is a range of 1 << zoneBits consecutive batches of the history. An Extent lists the
-	// last maxZones zones that have events of its session, so that the latest events of a mostly
-	// quiet session are found without searching the whole index.
+	// A zone is a range of 1 << zoneBits consecutive batches of events in the history on disk. A
+	// session's Extent (the record of where its events are) lists the last maxZones zones that have
+	// any. So the latest events of a mostly quiet session are found without searching the history's
+	// whole index.
 	zoneBits = 5
 	maxZones = 128
 )

@@ -60,8 +60,9 @@ func (f *facts) learnStart(ev *aep.Event, latest bool) {
 	}
 }
 
-// learnHost takes the host from an event's source, by the same rule as learn. The caller may
-// skip it if the source is that of the previous event.
+// learnHost takes the session's host from an event's source attribute. Unless the event is the
+// session's latest, it only fills in a missing host. The caller may skip the call if the source is
+// that of the previous event.
 func (f *facts) learnHost(ev *aep.Event, latest bool) {
 	setFact(&f.host, aep.SourceHost(ev.Source()), latest)
 }

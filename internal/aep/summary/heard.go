@@ -48,9 +48,9 @@ func (t *Table) hearLocked(ev *aep.Event, millis int64) {
 	}
 }
 
-// hearSessionLocked records that the source of an event of m is alive. If the event is the
-// session's latest, its source becomes the session's emitter. It returns by how many bytes the
-// table's emitters have grown.
+// hearSessionLocked records that the source of ev, an event of m's session, was alive at millis. If
+// ev is the session's latest event, m is linked to that source's emitter (the record of when the
+// source was last heard from). It returns by how many bytes the table's emitters have grown.
 func (t *Table) hearSessionLocked(m *summary, ev *aep.Event, latest bool, millis int64) (growth int64) {
 	if source := sourceOf(ev); m.emitter == nil || m.emitter.source != source {
 		m.learnHost(ev, latest)

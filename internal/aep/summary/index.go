@@ -12,12 +12,12 @@ import (
 // blockSessions is the size of a block, and so of one step of a list.
 const blockSessions = 512
 
-// index finds the summaries that a filter may match. It is an inverted index in blocks; see
+// index finds the session summaries that a filter may match. It is an inverted index in blocks; see
 // package postings. A table has none until a list of sessions needs it. From then on, writers
 // append an entry for each new summary, and readers build the postings of full blocks.
 //
-// An entry is never updated. An event can only remove attributes from those that all of a
-// session's events share, so an old entry may give a false match but never misses one
+// An entry has the attributes that all of the session's events share, and is never updated. Later
+// events can only shrink that set, so an old entry may give a false match but never misses one
 // (SUMMARY-8). A session may have two entries, and an entry may outlive its summary.
 type index struct {
 	building sync.Mutex // so that each block is built once; taken before the table's mu

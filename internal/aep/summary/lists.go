@@ -1,8 +1,8 @@
 package summary
 
-// lists sorts one person's summaries by state and by whether an agent's socket claims the
-// session. Each summary is in exactly one list. A claim on an ended session is ignored, because
-// a socket keeps its claims until it closes.
+// lists groups one person's session summaries by state, and by whether the session is claimed: an
+// agent's socket has registered to receive its commands. Each summary is in exactly one list. A
+// claim on an ended session is ignored, because a socket keeps its claims until it closes.
 type lists struct {
 	waiting, ended, quiet        summaryList // quiet has the other states
 	claimedWaiting, claimedQuiet summaryList
@@ -81,9 +81,10 @@ func (t *Table) listOf(m *summary) *summaryList {
 	return &m.holder.quiet
 }
 
-// oldest returns the person's summary that should be evicted first, or nil. That is the least
-// recently written one of the lowest rank. The ranks are, from 0: unclaimed without a question,
-// unclaimed with one, claimed without a question, claimed with one (R1641).
+// oldest returns the person's summary that should be evicted first, or nil. That is the oldest one
+// of the lowest rank. A session is claimed if its agent is connected for commands. The ranks are:
+// 0, ended, or unclaimed without an unanswered question; 1, unclaimed with one; 2, claimed without
+// one; 3, claimed with one (R1641).
 func (l *lists) oldest() (_ *summary, rank int) {
 	spare := l.quiet.oldest
 	for _, m := range [...]*summary{l.ended.oldest, l.failed.oldest} {

@@ -80,10 +80,11 @@ func (t *Table) isIncomplete(m *summary) bool {
 	return m.suspect || m.written.Compare(t.latestLoss().at) < 0
 }
 
-// suspectsLocked reports whether a summary may lack events that came before ev. An existing
-// summary may if events were lost after its last write, unless ev has the very next position. A
-// new summary may if ev is not the start of its session, and events or summaries were lost
-// recently. Call it before ev is added.
+// suspectsLocked reports whether the summary m may lack events that came before ev. An existing
+// summary may if it was already flagged, or if the history lost events after its last write, unless
+// ev has the very next sequence number (which proves nothing for an OpenTelemetry session). A new
+// summary may if ev is not the start of its session, and events or summaries were lost recently.
+// Call it before ev is added.
 func (t *Table) suspectsLocked(m *summary, ev *aep.Event, millis int64) bool {
 	lost := t.latestLoss()
 	if m.events > 0 {
@@ -120,9 +121,10 @@ func isBeginning(ev *aep.Event) bool {
 	return trigger != "resume" && trigger != "compact"
 }
 
-// clearIncomplete removes the mark that a summary may lack events, once it has every position
-// from the start of the session up to its end, or up to an event that arrived after the loss.
-// Call it after ev is added.
+// clearIncomplete clears the flag that says that a summary may lack events, if ev shows that none
+// is missing. The summary must have every sequence number from the session's start to its highest,
+// all in one epoch, and either ev is the highest or the session has ended. An OpenTelemetry session
+// keeps the flag. Call it after ev is added.
 func (m *summary) clearIncomplete(ev *aep.Event, latest bool) {
 	if PositionOf(ev) == m.seen[0].from {
 		m.began = isBeginning(ev)

@@ -113,9 +113,9 @@ func (t *Table) OwnersToLoad(names []string, session string) []string {
 	return names
 }
 
-// NoteLoadedOwner caches the ownership from a summary that was read from the catalog. it.Data
-// is nil if the catalog has no such summary, and that is cached too. No event may be added
-// between the read and this call.
+// NoteLoadedOwner caches who owns a session, according to a summary that was read from the catalog
+// on disk. it.Data is nil if the catalog has no such summary, and that is cached too. No event may
+// be added to the table between the read and this call.
 func (t *Table) NoteLoadedOwner(name string, it history.Item) {
 	var found Ownership
 	if s, err := decode(name, it.Data); err == nil {
@@ -149,11 +149,11 @@ func (t *Table) LoadedOwnerBytes() int64 {
 	return t.loadedBytes
 }
 
-// UnloadOwners frees the cached owners, so that they are looked up in the catalog again. It
-// keeps an entry that a request in progress may still rely on: without it, an existing session
-// would look new, and anybody could publish to it. Such entries stay for a minute after their
-// last use. One that says that a session does not exist is safe to drop, and stays only for a
-// second, to let its request go on.
+// UnloadOwners frees the cache of session owners, so that they are read from disk again. It keeps
+// the entries that a request in progress may still rely on. An entry for an existing session stays
+// for a minute after its last use: without it, the session would look new, and anybody could
+// publish to it. An entry that says that a session does not exist is safe to drop, and stays only
+// for a second, so that the request that loaded it can finish.
 func (t *Table) UnloadOwners(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,10 +15,10 @@ const (
 	// MaxPeople bounds the people whom a fleet tracks separately. The sessions of any further
 	// people are grouped with the sessions that name no person.
 	MaxPeople = 10_000
-	// ModestBytes is the memory use up to which all people are treated alike when choosing whose
-	// summaries to evict; above it, the heaviest user goes first. If many people have a few
-	// sessions each, the one with the most bytes is not misbehaving. That person has probably just
-	// been asked a question, of which a summary keeps up to 64 KiB.
+	// ModestBytes is a threshold for choosing whose session summaries to evict. Above it, the
+	// person whose summaries take the most memory goes first; below it, size is ignored. When many
+	// people have a few sessions each, the largest user is not misbehaving, but has probably just
+	// been asked a question by an agent, and a summary keeps up to 64 KiB of a question.
 	ModestBytes = 128 << 10
 	// personBytes includes a person's share of the map and the heap.
 	personBytes = int64(unsafe.Sizeof(person{})) + 56
@@ -78,9 +78,10 @@ func (ps people) oldest() *summary {
 	return m
 }
 
-// assignLocked files m under the person whom its events name, and creates that person if
-// needed. It returns by how many bytes the table's people have grown. m must be in no list; the
-// caller then adds it to one, and calls resizeLocked.
+// assignLocked charges the summary m to the person whom its events name, and creates a record for
+// that person if needed. It returns by how many bytes the table's records of people have grown. m
+// must not be in any person's lists of summaries; the caller then adds it to one, and calls
+// resizeLocked.
 func (t *Table) assignLocked(m *summary) (growth int64) {
 	if m.holder != nil && m.holder.name == m.person {
 		return 0
@@ -170,7 +171,8 @@ func (hs Holdings) Sum() (sum Holding) {
 }
 
 // Level returns the highest cap on each fleet's or person's amount such that cutting all larger
-// amounts down to it frees at least excess in total. It returns 0 if that much cannot be freed.
+// amounts down to it frees at least excess in total. No amount is cut below its Fixed part. It
+// returns 0 if that much cannot be freed.
 func (hs Holdings) Level(excess int64) int64 {
 	if excess <= 0 {
 		return math.MaxInt64

@@ -57,10 +57,10 @@ func (w *work) ask(ev *aep.Event, m boundary) {
 	w.measure()
 }
 
-// takeRepeat handles a question whose id is already open, and reports whether ev is one. A
-// different text is flagged as a conflict, and the first text stays. The open question keeps
-// its original position and run, so the event with which the original asker closes it still
-// works. w may be nil.
+// takeRepeat reports whether ev, an agent's question to a person, has the id of a question that is
+// still unanswered, and if so handles it. A different text is flagged as a conflict, and the first
+// text stays. The question also keeps its original sequence position and run, so that the original
+// asker's answer, timeout or end of run still closes it. w may be nil.
 func (w *work) takeRepeat(ev *aep.Event) bool {
 	first := w.question(questionKey(ev.ID()))
 	switch {

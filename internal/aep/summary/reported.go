@@ -113,9 +113,10 @@ func (m *summary) contentAt(now int64) content {
 	return c
 }
 
-// BeganBefore reports whether an OpenTelemetry session has had an event below a position. Its
-// seq comes from a clock, so a reader cannot tell that from the numbers (R1241). It reports
-// false for other sessions, and unless the filter matches all of the session's events.
+// BeganBefore reports whether a session made from OpenTelemetry exports has had an event before the
+// position at (epoch and seq). Its seq comes from a clock, so a reader cannot tell from the numbers
+// whether earlier events exist (R1241). The result is false for other sessions, and if the filter
+// does not match all of the session's events.
 func (t *Table) BeganBefore(name string, filter *aep.Filter, at stream.Sequence) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -25,9 +25,9 @@ func startKey(source string) uint64 { return xxhash.Sum64String(source) + 1 }
 
 func repeatKey(question uint64) uint64 { return question + 2 }
 
-// noteStart records a session.started that may supersede open questions. Call it before
-// a.latest is updated. Most starts are a session's first event or follow its end; those can
-// supersede nothing, and are not recorded.
+// noteStart records a session.started that may mean that the program has restarted, and no longer
+// waits for answers to its earlier questions. Call it before a.latest is updated. Most starts are a
+// session's first event or follow its end; no question is pending then, so they are not recorded.
 func (a *activity) noteStart(ev *aep.Event) {
 	if ev.Epoch() > 0 && a.latest != a.endedAt && a.origin.TakesCommands() {
 		a.begin().noteRerun(startKey(ev.Source()), ev)
@@ -63,8 +63,9 @@ func (w *work) rerunEpoch(key uint64) int64 {
 	return 0
 }
 
-// isSuperseded reports whether an open question can no longer be answered: it awaits a command,
-// but the program that asked has started again and has not repeated it.
+// isSuperseded reports whether an unanswered question can no longer be answered: its answer must be
+// sent to the agent as a command, but the program that asked has restarted and has not asked it
+// again.
 func (w *work) isSuperseded(q boundary) bool {
 	if len(w.reruns) == 0 || q.event == nil {
 		return false

@@ -8,8 +8,9 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// Row is what a watcher sees of a session (R1100). It is a value that never changes
-// and shares nothing that does. Two rows with equal content have the same text.
+// Row is one session's entry in the live session list, as a client that watches the list sees it
+// (R1100). It is immutable, and so is all that it refers to. Two rows with equal fields encode to
+// the same JSON.
 type Row struct {
 	Session, fleet string
 	common         aep.Common // decides which grants see the row

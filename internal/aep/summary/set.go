@@ -20,9 +20,9 @@ const (
 	MinShareBytes = 256 << 10
 )
 
-// Set holds the tables of all fleets, and the memory budget that they share. A fleet may use
-// whatever the others leave free, and is guaranteed an equal share (R845). Any goroutine may
-// use it.
+// Set holds every fleet's table of session summaries, and the memory budget that they share. A
+// fleet may use whatever the others leave free, and is guaranteed an equal share (R845). Any
+// goroutine may use it.
 type Set struct {
 	urgent chan struct{} // holds one signal: a question has opened or closed
 	plan   memory.Plan   // set before use
@@ -44,9 +44,9 @@ func NewSet() *Set {
 	return s
 }
 
-// NewTable adds a fleet's table. fleet is the name that its rows show, or "" for none. forgot
-// is called when summaries with open questions are evicted because the fleet is over its share
-// of memory. One goroutine at a time.
+// NewTable adds a fleet's table of session summaries. fleet is the name that the session list shows
+// for it, or "" for none. forgot is called when summaries with unanswered questions are evicted
+// because the fleet is over its share of memory. One goroutine at a time.
 func (s *Set) NewTable(fleet string, forgot func(shareBytes int64)) *Table {
 	t := &Table{set: s, fleet: fleet, forgot: forgot, byName: map[string]*summary{}, emitters: map[string]*emitter{}}
 	t.byPerson = map[string]*person{}

@@ -62,9 +62,10 @@ func (t *Table) staleLocked(m *summary, now int64) (stale staleQuestions, nextEx
 	return stale, nextExpiry
 }
 
-// allStaleFrom returns when the last of a session's open questions turns stale, assuming that
-// the session is not claimed and its agent is not heard from. Every sweep of the rows needs
-// this, so the result is cached until the session's next event.
+// allStaleFrom returns the time from which all of a session's unanswered questions are stale
+// (nobody waits for the answer), assuming that its agent is neither connected nor heard from. Every
+// periodic pass over the session list needs this, so the result is cached until the session's next
+// event.
 func (m *summary) allStaleFrom() int64 {
 	if m.staleMillis == 0 {
 		m.staleMillis = longAgo
@@ -75,9 +76,10 @@ func (m *summary) allStaleFrom() int64 {
 	return m.staleMillis
 }
 
-// staleFrom returns when a question of an unclaimed session turns stale, in Unix milliseconds.
-// question is nil if it was too large to keep. isGone says that the agent normally takes
-// commands but is no longer heard from, so an answer that is sent as a command cannot reach it.
+// staleFrom returns when a question turns stale (nobody waits for the answer), in Unix
+// milliseconds, for a session whose agent is not connected for commands. question is nil if it was
+// too large to keep. isGone says that the agent normally takes commands but is no longer heard
+// from, so an answer that is sent as a command cannot reach it.
 func staleFrom(question *aep.Event, isGone bool) int64 {
 	switch {
 	case question == nil:
@@ -100,9 +102,9 @@ func expiryOf(question *aep.Event) int64 {
 	return at.UnixMilli()
 }
 
-// appendMembers appends the JSON members that list the stale questions. It appends nothing at
-// the capture level none, because staleness follows from event data that such a reader may not
-// see.
+// appendMembers appends the JSON members that list the stale questions: those whose answer nobody
+// seems to wait for. It appends nothing for a reader that is limited to the capture level "none",
+// because staleness follows from the events' data, which that level hides.
 func (s staleQuestions) appendMembers(b []byte, ceiling aep.Ceiling) []byte {
 	if s.all.count == 0 || ceiling == aep.CeilingAt(aep.LevelNone) {
 		return b

@@ -100,18 +100,18 @@ func (t *Table) eraseLocked(name string) {
 	}
 }
 
-// forgetLocked erases a summary although its session was neither deleted nor expired. It
-// records when the summary was last written, so that later summaries can be marked as
-// incomplete.
+// forgetLocked erases a summary although its session was neither deleted nor expired. It records
+// when the summary was last written. A session that soon afterwards appears in mid-stream could be
+// the erased one, and is then flagged as incomplete.
 func (t *Table) forgetLocked(name string, written Place, millis int64) {
 	t.forgottenBatch = max(t.forgottenBatch, written.Batch)
 	t.forgottenMillis = max(t.forgottenMillis, millis)
 	t.eraseLocked(name)
 }
 
-// evictLocked removes a summary from memory to make room. With a catalog it can be loaded
-// again, unless it is unsaved and too many others already wait for a save. Otherwise it is
-// lost.
+// evictLocked removes a summary from memory to make room. If the relay keeps a catalog of summaries
+// on disk, it can be loaded again later. It is lost if there is no catalog, or if it has unsaved
+// changes and too many bytes of evicted summaries already wait to be saved.
 func (t *Table) evictLocked(m *summary) {
 	if t.set.keeping() != InCatalog || (m.unsaved && t.set.spilled.Load() > t.set.plan.Fit(maxSpilledBytes)) {
 		t.forgetLocked(m.name, m.written, m.millis)
@@ -126,10 +126,10 @@ func (t *Table) evictLocked(m *summary) {
 	t.removeLocked(m)
 }
 
-// NeedsSave reports whether a save would free much memory, because many evicted summaries wait
-// for one. They can be larger than their events, so on an idle relay the log would not grow
-// enough to cause a save, and they would stay for minutes. The threshold is 4 MiB, or less
-// under a small memory limit.
+// NeedsSave reports whether saving the summaries would free much memory, because many evicted ones
+// are held in encoded form until then. They can be larger than their events, so on an idle relay
+// the history would not grow enough to trigger a save, and they would stay for minutes. The
+// threshold is 4 MiB, or less under a small memory limit.
 func (s *Set) NeedsSave() bool { return s.spilled.Load() > s.plan.Fit(maxSpilledBytes)/16 }
 
 // Unsaved returns the sessions whose items have changed since they were saved, or all.
@@ -199,9 +199,9 @@ func (t *Table) LoadAll(items []history.Item) error {
 }
 
 // Salvage loads the intact summaries of a checkpoint that is being replaced, and marks them as
-// unsaved. first is the oldest batch still in the log. OpenTelemetry sessions detect resends by
-// event id, and the ids from before that batch are lost. So such a session that began earlier can
-// no longer recognize all resends, and is marked as incomplete (R1227).
+// unsaved. first is the oldest batch of events still in the history on disk. OpenTelemetry sessions
+// detect resends by event id, and the ids from before that batch are lost. So such a session that
+// began earlier can no longer recognize all resends, and is marked as incomplete (R1227).
 func (t *Table) Salvage(items []history.Item, first uint64) {
 	var list []stored
 	for _, it := range items {
@@ -266,9 +266,9 @@ func (t *Table) HasCataloged() bool {
 	return t.cataloged
 }
 
-// Locate says where to find a summary that is not in memory. It returns the item if the summary
-// was evicted and is not saved yet, or cataloged if it may be in the catalog. If it returns
-// neither, the summary is in memory or does not exist.
+// Locate says where to find a summary that is not in memory. It returns the encoded summary if that
+// was evicted and is not saved yet, or sets cataloged if it may be in the catalog on disk. If it
+// returns neither, the summary is in memory or does not exist.
 func (t *Table) Locate(name string) (unsaved *history.Item, cataloged bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -86,9 +86,9 @@ func (p Place) Compare(q Place) int {
 // seenRange is the positions from one to another, both included.
 type seenRange struct{ from, to stream.Sequence }
 
-// add applies an event that is stored at a place, and reports whether the event's position is
-// the session's highest. knownID says that the event's id was seen before; it matters only for
-// an OpenTelemetry session.
+// add updates the summary with an event, whose storage location is at. It reports whether the
+// event's epoch and sequence number are the session's highest so far. knownID says that the event's
+// id was seen before; it matters only for an OpenTelemetry session, which detects resends by id.
 func (m *summary) add(ev *aep.Event, at Place, knownID bool) (latest bool) {
 	position := PositionOf(ev)
 	if m.events == 0 {

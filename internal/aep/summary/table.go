@@ -64,8 +64,9 @@ type Write struct {
 type Added struct {
 	IsNew bool // it is no resend
 	Began bool // it has begun a session in a fleet with owners
-	// Repeats says that the event is a question with the id of an earlier one. Open is the
-	// earlier question, if it is still open and the summary has its text.
+	// Repeats says that the event is an agent's question with the id of an earlier one that is
+	// unanswered or was closed recently. Open is the earlier question, if it is unanswered and the
+	// summary has its text.
 	Repeats bool
 	Open    *aep.Event
 	WasOpen bool // the earlier one is open
@@ -107,17 +108,17 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m, state := t.byName[ev.Session()], ""
-	// Skip an event that the summary already includes. A start replays the log from where the last
-	// checkpoint began, but saving takes time, so a summary can be newer. If the checkpoint began
-	// at batch 100 and the summary was saved at 103, batches 101 to 103 are read again, and their
-	// usage would count twice (SUMMARY-1).
+	// Skip an event that the summary already includes. A starting relay replays the history from
+	// where the last checkpoint began, but saving takes time, so a summary can be newer. If the
+	// checkpoint began at batch 100 and the summary was saved at 103, batches 101 to 103 are read
+	// again, and their usage would count twice (SUMMARY-1).
 	if m != nil && durable && at.Compare(m.written) <= 0 {
 		return false
 	}
 	stamped := w.Stamp != history.Unstamped
-	// Two people can begin the same session at once, on two loops or nodes, and both be
-	// admitted. The first event in the log decides. The other person's must not put a
-	// question or a state into the owner's row (R1712).
+	// Two people can begin the same session at once, on two event loops or nodes, and both be
+	// admitted. The event that is stored first decides who owns the session. The other person's
+	// events must not add a question to the owner's session or change its state (R1712).
 	if stamped && t.isFromNonOwnerLocked(ev, w.Stamp) {
 		return false
 	}
@@ -211,8 +212,9 @@ func (t *Table) resizeLocked(m *summary, growth int64) bool {
 	return growth > 0
 }
 
-// shrink evicts summaries while the table is over its share and the whole set is over its
-// limit. Each time, it takes one from the person who has most.
+// shrink evicts summaries while this fleet's table uses more than share bytes and all tables
+// together are over their limit. Each time, it takes one from the person whose summaries use the
+// most memory; people who use up to ModestBytes count as equal.
 func (t *Table) shrink(share int64) {
 	questions := 0
 	t.mu.Lock()
@@ -242,9 +244,9 @@ func (t *Table) removeLocked(m *summary) {
 	}
 }
 
-// Delete removes a session's summary. marker is the deletion's place in the history, or zero
-// without a history. A summary that was written after the marker is kept: it came from a
-// checkpoint, and belongs to a new session of the same name.
+// Delete removes a session's summary. marker is where the record of the deletion is stored in the
+// history on disk, or zero without a history. A summary that was written after that record is kept:
+// it came from a checkpoint, and belongs to a new session of the same name.
 func (t *Table) Delete(name string, marker Place) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -330,9 +332,10 @@ type LastWrite struct {
 	Millis  int64
 }
 
-// Each calls visit, under the table's lock, for each summary for which the filter matches all
-// of the session's events. It returns the batch and the time of the latest write to any summary
-// that the table has had to forget.
+// Each calls visit, under the table's lock, for each summary in memory for which the filter matches
+// all of the session's events. With onlyWaiting, it skips sessions without an unanswered question.
+// It returns the history batch and the time of the latest write to any summary that was lost for
+// lack of room or through damage.
 func (t *Table) Each(filter *aep.Filter, onlyWaiting bool, visit func(LastWrite)) (batch uint64, millis int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -31,7 +31,8 @@ func (w *work) startTool(ev *aep.Event, m boundary) {
 }
 
 // endTool ends the earliest open call of the tool that ev names. The session list shows only the
-// tool's name, so there is no need to match call ids. w may be nil.
+// tool's name, so there is no need to match call ids. If only one call is open, the name is
+// compared only for a tool.denied. w may be nil.
 func (w *work) endTool(ev *aep.Event, end boundary) {
 	if w == nil || len(w.tools) == 0 || !w.tools[0].at.Less(end.at) {
 		return

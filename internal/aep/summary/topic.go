@@ -37,8 +37,9 @@ type Standing struct {
 	IsStale bool
 }
 
-// StandsIn reports whether a topic still needs a person's attention, according to t: the question
-// is still open, or the run is still listed in the inbox of finished and failed runs (R2160).
+// StandsIn reports whether a topic (an agent's question, or the end of a run) still needs a
+// person's attention, according to t: the question is unanswered, or the run is still listed in the
+// inbox of finished and failed runs (R2160).
 func (topic Topic) StandsIn(t *Table, filter *aep.Filter) (state Standing, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

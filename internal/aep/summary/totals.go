@@ -123,8 +123,9 @@ func (p pair) split() {
 	}
 }
 
-// joins reports whether an adapter's session may be paired with m, an OpenTelemetry session. If
-// m has an owner, both must have the same one (R1747). part may be nil.
+// joins reports whether part, a session published by a tool's adapter, may be treated as reporting
+// the same work as m, an OpenTelemetry session. If m has an owner, both must have the same one
+// (R1747). The result is false if part is nil.
 func (m *summary) joins(part *summary) bool {
 	return part != nil && (m.owner == "" || m.owner == part.owner)
 }

@@ -30,9 +30,9 @@ type spent struct {
 	currency string // of the first cost
 }
 
-// ledger adds up a session's usage. A run.finished reports its run's total, which
-// includes what the run's other events have reported, so a run counts with the
-// larger of the two.
+// ledger adds up a session's usage (tokens and cost). A run.finished event reports its run's total,
+// which includes what the run's other events have reported. So each run counts with the larger of
+// that total and the sum of its other events.
 type ledger struct {
 	spent
 	runs []runUsage // the latest few, until the session ends
@@ -41,8 +41,9 @@ type ledger struct {
 	unpaired []usage.Entry
 }
 
-// growth is the usage that one event has added to a session. It includes a cost in another
-// currency than the ledger's, which the totals count although the ledger does not.
+// growth is the usage (tokens and cost) that one event has added to a session. A session sums its
+// cost in one currency only. growth also includes a cost in another currency, because the fleet's
+// usage totals count all currencies.
 type growth struct {
 	amounts
 	priced   int64  // the tokens that the cost covers
@@ -147,9 +148,9 @@ func (l *ledger) in(currency string) amounts {
 	return amounts{l.amounts[0], l.amounts[1]}
 }
 
-// runOf returns the entry of an event's run, or a throwaway entry if it names no run. salt
-// selects a separate entry for the same run: 0 for the session's currency, and a hash for each
-// other one.
+// runOf returns the usage counters of an event's run, or throwaway counters if it names no run.
+// salt keeps a run's costs in different currencies apart: it is 0 for the session's currency, and
+// otherwise a hash of the currency's name.
 func (l *ledger) runOf(ev *aep.Event, salt uint64) *runUsage {
 	if key, ok := runKey(ev); ok {
 		return l.run(key ^ salt)

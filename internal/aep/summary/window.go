@@ -16,9 +16,9 @@ const (
 	failedRowFor = silentRowFor // a failure in the night is still there in the morning
 )
 
-// sweep decides which sessions have a row now. It removes the rows that are too old or over the
-// limits, and notes the rows that have changed with time. If list is set, it returns the names
-// of the sessions that have a row.
+// sweep decides which sessions now have a row in the live session list. It removes the rows that
+// are too old or over the limits on their number, and queues an update for those that have changed
+// with time. If list is set, it returns the names of the sessions that have a row.
 func (t *Table) sweep(now int64, list bool) (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
