@@ -13,10 +13,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
-// Claims are not stored in the history, so nodes must ask each other for them. While a node
-// has clients that watch the session list, it asks the other nodes once a tick which claims
-// have changed since their last answers (R1108). The asking node remembers its position in
-// each node's log of changes, so a lost message only makes the next answer longer.
+// Claims (agents' registrations to receive a session's commands) are not stored in the history,
+// so nodes must ask each other for them. While a node has clients that watch the session list,
+// it asks the other nodes at a fixed interval which claims have changed since their last
+// answers (R1108). The asking node remembers its position in each node's log of changes, so a
+// lost message only makes the next answer longer.
 const (
 	// claimLogFor is how long after a request a node still logs its changes.
 	claimLogFor = time.Minute
@@ -216,9 +217,10 @@ func (m *claimMirror) places() map[uint64]uint64 {
 }
 
 // apply updates this node's copy of which sessions the other nodes' agents have claimed, from
-// those nodes' answers. It drops the nodes that have not answered for lifetime. It reports
-// whether claims may have changed besides those that the answers list by name, in which case
-// the caller must recheck all sessions.
+// those nodes' answers. It drops the claims of nodes that have not answered for lifetime. It
+// reports whether claims may have changed for sessions that the answers do not name, as when a
+// node is dropped or sends its full list of hashed names, in which case the caller must recheck
+// all sessions.
 func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (others bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 
 // maxForwardDelay is how long a node still accepts a forwarded command after telling the
 // sending node that it has the target agent's connection. The time covers the sending node's
-// waits for the other nodes' answers and for the command's audit copy to be stored.
+// waits for the other nodes' answers and for a copy of the command to be stored for auditing.
 const maxForwardDelay = 20 * time.Second
 
 // Command is what routing needs of a command.
@@ -24,9 +24,9 @@ type Command struct {
 	Frame             []byte // for the target; nil while it is being looked for
 }
 
-// FramesFor returns the bytes to write to a claimant: the command, preceded by a frame with
-// the sender's name if the claimant has asked for that (R1700). Both frames go in one write,
-// so that no other frame comes between them.
+// FramesFor returns the bytes to write to the agent's connection k: the command, preceded by a
+// frame with the sender's name if the sender has a name and the agent has asked for it (R1700).
+// Both frames go in one write, so that no other frame comes between them.
 func (c Command) FramesFor(k *hub.Claimant, sender *auth.Grant) []byte {
 	if !k.Hello.Senders || sender.Name == "" {
 		return c.Frame
@@ -42,9 +42,9 @@ func (c Command) needsOwner() bool { return c.Type != "control.cancel" && c.Type
 // Refusal is why a command is not delivered. The zero value is no refusal.
 type Refusal struct {
 	Code, Detail string
-	// Permanent says that a retry cannot succeed, although Code usually means a temporary
-	// refusal. The field marks this exception, and not the temporary case, because older nodes
-	// do not send it.
+	// Permanent says that a retry cannot succeed, even if Code is one that normally means a
+	// temporary refusal. Older nodes do not send the field, so false has to mean the normal
+	// case. That is why it is not called Temporary.
 	Permanent bool
 }
 
@@ -120,10 +120,10 @@ func (r *Router) CheckClaimants(g *auth.Grant, session string, found Claimants) 
 	return Refusal{}
 }
 
-// heldElsewhere reports whether the client with the rights g can see a session of the same
-// name in a fleet (tenant) other than claimed, the fleet of the agent that would receive the
-// command. The command is then refused as ambiguous (R647). Otherwise, while an agent is
-// offline, any other fleet could receive its commands by claiming its session's name.
+// heldElsewhere reports whether the client with the rights g can see a session of the same name
+// in a fleet (tenant) other than claimed, the fleet of the agent that would receive the
+// command. The command is then refused as ambiguous (R647). Without this check, while an agent
+// is offline, any other fleet could receive its commands by claiming its session's name.
 func (r *Router) heldElsewhere(g *auth.Grant, claimed, session string) bool {
 	return slices.ContainsFunc(r.hub.FleetsOf(g), func(f *hub.Fleet) bool {
 		return f.Name != claimed && (f.FirstEvent(session) != nil || f.Summaries.IsOpen(session))
@@ -181,9 +181,10 @@ func (r *Router) FindInCluster(g *auth.Grant, c Command) (Claimants, Refusal) {
 			found.node = a.node
 		}
 	}
-	// A node that has left the cluster cannot have a reachable claimant, so its missing answer
-	// does not matter if a claimant was found. If none was, the agent may be about to
-	// reconnect from that node, so the refusal is temporary (R867).
+	// A node that has left the cluster cannot deliver commands, so its missing answer does not
+	// matter if a claimant (a connection that receives the session's commands) was found
+	// elsewhere. If none was, the agent may be about to reconnect after losing that node, so
+	// the refusal is temporary (R867).
 	if _, gone := errors.AsType[nodeGone](err); err != nil && (!gone || found.Count == 0) {
 		return found, Refusal{Code: aep.CodeUnavailable, Detail: err.Error()}
 	}

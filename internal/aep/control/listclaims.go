@@ -8,12 +8,13 @@ import (
 )
 
 // ClaimsElsewhere asks the other nodes, if there are any, which of the sessions on one page of
-// a list they have claims on (R3245). sessions has the names by fleet. Lists must keep working
-// when a node fails, so a node that does not answer is treated as having no claims. It blocks.
+// the session list they have claims on, that is, an agent connected to receive commands
+// (R3245). sessions has the names by fleet. Lists must keep working when a node fails, so a
+// node that does not answer is treated as having no claims. It blocks.
 //
 // A node of 1.2.0 or earlier ignores the names, and treats the request as the periodic one for
 // changed claims (claimsync.go). So it sends all its claims once, and then only the changes.
-// r.olderNodes keeps track of those.
+// r.olderNodes keeps a copy of such nodes' claims.
 func (r *Router) ClaimsElsewhere(g *auth.Grant, sessions map[string][]string) RemoteClaims {
 	if r.cluster == nil || len(sessions) == 0 {
 		return nil

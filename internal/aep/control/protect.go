@@ -29,8 +29,10 @@ func (r *Router) isClaimed(f *hub.Fleet, session string) (claimed bool) {
 	return claimed || r.mirror.Load().claimOn(f, session).Connected
 }
 
-// reportAllClaims rechecks the claims on all of a fleet's sessions. That is needed after a
-// node has sent its full list of claims, which has only hashes of the sessions' names.
+// reportAllClaims rechecks, for each of a fleet's sessions, whether an agent on any node has
+// claimed it (is connected to receive its commands), and records the changes. That is needed
+// when the changed sessions are not known by name: after a node has stopped answering, or has
+// sent its full list of claims, which has only hashes of the names.
 func (r *Router) reportAllClaims(f *hub.Fleet) {
 	r.reportEndedClaims(f)
 	for _, session := range f.Summaries.UnclaimedNames() {

@@ -52,8 +52,10 @@ func (r *Router) localRoster(g *auth.Grant) (list roster) {
 	return list
 }
 
-// RosterFrame returns the reply to a roster request. A partial list would show
-// connected agents as gone, so a missing answer is an error. In a cluster it blocks.
+// RosterFrame returns the reply to a request for the roster: the list of sessions, as far as g
+// may see them, whose agents are connected to receive commands. A partial list would show
+// connected agents as gone, so the reply is an error if any node fails to answer. In a cluster
+// it blocks.
 func (r *Router) RosterFrame(g *auth.Grant, idRaw []byte) (frame []byte) {
 	var answers []nodeAnswer
 	var err error

@@ -233,9 +233,10 @@ func (r *Router) CountAsking(f *hub.Fleet, delta int) (ok bool) {
 	return ok
 }
 
-// announce asks the other nodes to ping their claimants of a session, to find dead connections
-// (R392). It does not block. Losing an announcement is harmless, because each command that is
-// refused as ambiguous announces the session again.
+// announce asks the other nodes to ping their connections that are registered for a session's
+// commands, to find dead ones (R392). It does not block. Losing the request is harmless,
+// because it is repeated whenever a command is refused for having more than one possible
+// target.
 func (r *Router) announce(fleet, session string) {
 	if r.cluster == nil {
 		return

@@ -26,8 +26,9 @@ func localClaim(f *hub.Fleet, session string) (c summary.Claim) {
 	return c
 }
 
-// maxCommandsBytes bounds the list of commands in a session's row. The list comes from the
-// agent's hello, and is repeated in each of its rows for every watcher.
+// maxCommandsBytes bounds the list of accepted command types in a session's row of the session
+// list. The types come from the agent's hello message, and are repeated in the row of each of
+// its sessions, for every client that watches the list.
 const maxCommandsBytes = 1024
 
 // commandsText returns as many of the commands among types as fit in maxCommandsBytes.

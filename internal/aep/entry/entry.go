@@ -153,9 +153,9 @@ func ParseRecord(sc *aep.Scanner, r *history.Record) (*aep.Event, error) {
 	return sc.Event()
 }
 
-// Row is the content of a log entry that announces a change of the session list. It is not an
-// event and is not stored in the history, but it borrows the cursor of the event before it, so
-// that the log stays sorted by cursor.
+// Row is the content of an entry of the in-memory log that announces a change of the session
+// list. It is not an event and is not stored in the history on disk, but it borrows the history
+// cursor of the event before it, so that the log stays sorted by cursor.
 type Row interface {
 	// After returns the cursor of the last event before the row, if there is a history.
 	After() history.Cursor

@@ -8,9 +8,10 @@ import (
 )
 
 // The wire formats. A form is one encoding of an event: a wire format combined with a capture
-// ceiling, the highest level of detail that a reader may get. Each ceiling resolves to one of
-// three levels, so an event has at most nine frames (R197), and seven more for readers with a
-// cursor.
+// ceiling, the highest level of detail that a reader may get. Under any ceiling, an event is
+// sent at one of three levels: as received, metadata or none. With the first three wire
+// formats, that makes at most nine encoded frames (R197). Readers that resume by a history
+// cursor need up to seven more.
 const (
 	WireSocket        = iota // WebSocket text frame
 	WireChunked              // SSE, one HTTP chunk per message

@@ -11,8 +11,9 @@ import (
 )
 
 // Prepared is an event that is about to be stored in the history, together with its log entry
-// and dedupe key. These are built in advance because any loop can do that work in parallel,
-// whereas a single goroutine applies the stored events. It travels in history.Record.Parsed.
+// and dedupe key. These are built in advance because any event loop can do that work in
+// parallel, whereas a single goroutine inserts the events into memory once they are stored. It
+// travels in history.Record.Parsed.
 type Prepared struct {
 	event *aep.Event
 	fleet FleetKey

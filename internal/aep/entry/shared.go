@@ -22,8 +22,8 @@ type sharedKey[T any] struct {
 
 // Shared interns a filter or selector: it returns an equal one that is already in use, or else
 // v. Values are equal if their canonical texts and their scopes are. Small values are returned
-// without a lookup. The memory budget charges equal subscriptions only once, so they must also
-// exist only once, even if their subscribers are not in the same fan-out group. Any goroutine.
+// without a lookup. The memory budget charges for equal subscriptions only once, so they must
+// really share one copy, even if their subscribers are served separately. Any goroutine.
 func Shared[T any, P interface {
 	*T
 	fanout.Sized

@@ -127,8 +127,9 @@ func (h *Hub) CountDenial(d Denial) {
 	}
 }
 
-// UnlimitedFleets returns how many fleets have no bytes_per_second, or 0 if the relay has
-// only one fleet. It counts those that the access file names, and those with events.
+// UnlimitedFleets returns how many fleets (tenants) have no bytes_per_second limit. It
+// considers the fleets that have buffered sessions, and those besides the default fleet that
+// the access file names. If there are fewer than two of these, it returns 0.
 func (h *Hub) UnlimitedFleets() (unlimited int) {
 	names := h.Auth.NamedFleets()
 	delete(names, auth.DefaultFleet) // which is always named

@@ -13,9 +13,9 @@ import (
 const (
 	// claimShards spreads the claims over enough locks that loops rarely wait for each other.
 	claimShards = 64
-	// maxProbes bounds the pings that one new claim or one command causes. Claimants that do
-	// not answer are removed from the session's list, so later probes reach the remaining
-	// ones.
+	// maxProbes bounds how many of a session's claimants (the sockets registered to receive its
+	// commands) are pinged because of one new claim or one command. Those that do not answer
+	// are removed from the session's list, so later pings get to the remaining ones.
 	maxProbes = 8
 )
 
@@ -135,8 +135,9 @@ func (c *Claims) Target(session string) (k *Claimant, count int) {
 	return nil, len(list)
 }
 
-// Each calls f for every claim, and stops early if f returns false. It reports whether it
-// visited them all. f runs under a lock, so it must not call methods of c.
+// Each calls f for every claim (a socket's registration to receive a session's commands), and
+// stops early if f returns false. It reports whether it visited them all. f runs under a lock,
+// so it must not call methods of c.
 func (c *Claims) Each(f func(session string, k *Claimant) bool) bool {
 	for i := range c.shards {
 		if !c.shards[i].each(f) {

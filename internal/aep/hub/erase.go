@@ -16,10 +16,10 @@ type Erasure struct {
 	Fleet *Fleet // the one that has left the hub, or nil if it had none
 }
 
-// OnErase registers a hook that is called, off the loops, for each erasure of a fleet that
-// this process learns of. Recovery reports earlier erasures again, and the name may have been
-// reused since. So the hook must delete only data that is older than Erasure.At. Ingest waits
-// for the hook.
+// OnErase registers a hook that is called, outside the event loops, for each erasure of a fleet
+// (tenant) that this process learns of. Recovery from the stored history reports earlier
+// erasures again, and the fleet's name may have been reused since. So the hook must delete only
+// data that is older than Erasure.At. Ingest waits for the hook.
 func (h *Hub) OnErase(hook func(Erasure)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

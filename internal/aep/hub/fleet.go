@@ -136,8 +136,9 @@ func (h *Hub) StoredFleet(name string) *Fleet {
 }
 
 // placesTaken returns how many of the max_fleets slots are unavailable to a new fleet of that
-// name. Slots are reserved for the fleets that the access file names, so that fleets created
-// by signed tokens cannot use them up.
+// name. Slots in use always count. For a name that is not in the access file, so do the slots
+// reserved for the fleets in that file, so that fleets created by signed tokens cannot use
+// those up.
 func (h *Hub) placesTaken(name string) int {
 	taken := h.Auth.NamedFleets()
 	if taken[name] {
@@ -164,9 +165,9 @@ func (h *Hub) boundsOf(name string) session.Config {
 	limits, cfg := h.Auth.FleetLimits(name), h.Buffers.Config()
 	cfg.EventsPerSession = cmp.Or(limits.BufferEvents, cfg.EventsPerSession)
 	cfg.Sessions = cmp.Or(limits.MaxSessions, cfg.Sessions)
-	// Derive the default from the size that was wanted before the memory limit lowered it. The
-	// limit applies to all fleets' buffers together, so it must not also shrink each fleet's
-	// own part (R2793).
+	// Derive the fleet's default buffer size from the size that was wanted before the process's
+	// memory limit lowered it to cfg.Bytes. That limit applies to all fleets' buffers together,
+	// so it only caps the result and must not also scale down each fleet's part (R2793).
 	byDefault := min(auth.DefaultBufferBytes(name, cmp.Or(h.WantedBufferBytes, cfg.Bytes)), cfg.Bytes)
 	cfg.Bytes = cmp.Or(limits.BufferBytes, byDefault)
 	return cfg

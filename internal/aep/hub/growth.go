@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// growthBytes estimates the memory of a new summary, or of a new line of usage totals
-	// together with its receipt (the record of what was counted for one session).
+	// growthBytes estimates the memory of a new session summary, or of a new entry in the
+	// totals of token usage and cost together with the record of what was counted for its
+	// session.
 	growthBytes = 640
 	// fullRetry is how long a client should wait before it retries events that were refused
 	// because its fleet's state is too large.
@@ -35,21 +36,21 @@ const (
 	holdAll      // all events that may add to it
 )
 
-// stateBound limits the memory of a fleet's usage totals, or of its summaries.
+// stateBound limits the memory of a fleet's usage totals, or of its session summaries.
 //
-// Admission cannot know exactly whether an event adds to that memory, because it depends on
-// earlier events that may not be stored yet. So a fleet that has reached its limit gets an
-// extra margin, and the more of the margin it uses, the more kinds of events must wait. Events
-// that add nothing use none of the margin, and so keep being admitted.
+// When an event is admitted, the relay cannot know exactly whether it adds to that memory,
+// because it depends on earlier events that may not be stored yet. So a fleet that has reached
+// its limit gets an extra margin, and the more of the margin it uses, the more kinds of events
+// must wait. Events that add nothing use none of the margin, and so keep being admitted.
 type stateBound struct {
 	stage     atomic.Int32
 	fullBytes int64 // the size at which the hold began; owned by FitMemory
 }
 
-// update decides from the state's current size in bytes which kinds of events must wait, and
-// reports whether the fleet is over its limit. most is both that limit and the size of the
-// extra margin that the fleet may use beyond it before all growth stops. most is 0, for no
-// limit, while the relay has enough memory.
+// update decides which kinds of events must wait, given bytes, the current size of a fleet's
+// usage totals or session summaries. It reports whether bytes exceeds the limit most. most is
+// also how much further the size may grow, from where it was first seen over the limit, before
+// all growth stops. most is 0, for no limit, while the relay has enough memory.
 func (b *stateBound) update(bytes, most int64) (held bool) {
 	if most == 0 || bytes <= most {
 		b.stage.Store(holdNothing)
@@ -82,10 +83,12 @@ func (b *stateBound) holds(events []*aep.Event, urgent bool, adds, mayAdd func(*
 	return false
 }
 
-// checkState tells a publisher to wait if its events would add to state that has reached its
-// memory limit. Urgent events are blocked last. The events count as urgent if delaying them
-// could also delay an agent's question or a command. On a socket that is always possible,
-// because later messages wait too.
+// checkState tells a publisher to retry later if its events would add to the fleet's usage
+// totals or session summaries after those have reached their memory limit. While memory is
+// short, it also refuses a batch that could exceed that limit by itself. Urgent events are the
+// last to be blocked as the memory grows. Events count as urgent if delaying them could delay
+// an agent's question, a command or an answer. On a WebSocket that is always possible, because
+// the connection's later messages wait too.
 func (f *Fleet) checkState(events []*aep.Event, onSocket bool) Denial {
 	most := f.maxGrowthBytes.Load()
 	if most == 0 {
@@ -123,8 +126,9 @@ func (f *Fleet) addsOwner(ev *aep.Event) bool {
 }
 
 // mayGrowSummaries reports whether an event could make the fleet's summaries larger. It is
-// false for the events with which a known session acknowledges a command, closes a question or
-// ends, so that those are never blocked.
+// false for events that are not summarized, and for those with which a known session
+// acknowledges a command, closes a question or ends, so that those are not blocked when the
+// summaries reach their memory limit.
 func (f *Fleet) mayGrowSummaries(ev *aep.Event) bool {
 	if ev.Class() != aep.ClassOrdinary {
 		return false

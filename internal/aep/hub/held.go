@@ -28,10 +28,11 @@ var heldNames = [heldKinds]string{"events", "exports", "queries", "rows", "histo
 // String returns the label of a metric.
 func (h Held) String() string { return heldNames[h] }
 
-// pauseMillis returns how long a fleet must go without being held before a period of being
-// held counts as over. For waits it is short: a fleet that sends too much waits again at once,
-// unlike one that sends a burst each second. Refusals and trims come further apart, so they
-// get longer.
+// pauseMillis returns the quiet time that ends a period in which a fleet (tenant) is throttled
+// for overusing the shared resource h. Where throttling means waiting, the time is short: a
+// fleet that sends too much has to wait again at once, unlike one that sends a burst each
+// second. Where it means refusing requests or dropping data, the incidents are further apart,
+// so the time is longer.
 func (h Held) pauseMillis() int64 {
 	switch h {
 	case HeldForHistory, HeldForBodies, HeldForFilters, HeldForTables, HeldForState:

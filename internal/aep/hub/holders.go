@@ -21,10 +21,12 @@ func holderRefusal(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 }
 
 // insistsOnHolding reports whether ev demands exclusive use of its existing session, so that it
-// must be refused unless g is the session's holder (its only permitted publisher). Without
-// this, somebody who used the session's name first after a restart would share the session
-// unnoticed. Sessions that began before owners were turned on, or on a relay of version 1.1.0,
-// are exempt, because they could not have a holder.
+// must be refused unless grant g is the session's holder (its only permitted publisher).
+// Without this, somebody who used the session's name first after a restart would share the
+// session unnoticed. Sessions that began before the fleet's setting for session owners was
+// turned on, or on a relay of version 1.1.0, are exempt, because they could not have a holder.
+// A publisher with a plain token (one for all fleets), or on a relay without tokens, is exempt
+// too.
 func insistsOnHolding(g *auth.Grant, ev *aep.Event, t summary.Ownership) bool {
 	return t.Stamp == history.StampedHolder && !g.IsPlain() && ev.IsExclusive()
 }
@@ -44,8 +46,9 @@ func holderFor(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 }
 
 // connectedHolder returns the holder (the only permitted publisher) of an exclusive session,
-// provided that the holder's socket is still connected to this node. Otherwise it returns "".
-// It is needed when the session's summary, which normally names the holder, is gone (R2523).
+// provided that a socket of the holder is connected to this node and has registered for the
+// session's commands. Otherwise it returns "". It is needed when the session's summary, which
+// normally names the holder, is gone (R2523).
 func (f *Fleet) connectedHolder(session string) (holder string) {
 	f.Holds.EachOf(session, func(k *Claimant) bool {
 		holder = k.Grant.Holder()

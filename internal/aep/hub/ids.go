@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// minReportedIDs is how many of its latest OpenTelemetry ids a fleet remembers at least,
-	// unless memory is short. With two keys for each id, they take about 6 MB.
+	// minReportedIDs is the least number of recent OpenTelemetry event ids that a fleet
+	// remembers in order to detect duplicates, unless memory is short. Each id is stored as two
+	// hashes, which makes about 6 MB in all.
 	minReportedIDs = 1 << 16
 	// The ids are dropped from memory, and saved in checkpoints, in runs of runIDs keys.
 	runIDs  = 1 << 12
@@ -25,21 +26,22 @@ const (
 )
 
 // ReportedIDs remembers the ids of a fleet's latest events from OpenTelemetry, so that a
-// retried export is recognized even if no session buffer has its events any more (R1227). It
-// is filled when events are inserted, so it also has other nodes' events and those that
-// recovery reads. Any goroutine.
+// retried export is recognized even if no session buffer has its events any more (R1227). It is
+// filled when events are inserted, so it also has other nodes' events and those read back from
+// the stored history after a restart. Any goroutine.
 type ReportedIDs struct {
 	mu sync.Mutex // nothing is locked under it
-	// Guarded by mu. clocks maps each key, a hash of a session and an id, to the value of
-	// clock when it was added. Deleting a session adds a key with that session and an empty
-	// id. This tombstone is newer than the ids that it cancels, so it is dropped after them.
-	// Each id also gets a second key with an empty session, which finds the id in any session.
+	// Guarded by mu. clocks maps each key, a hash of a session and an id, to the value of the
+	// counter clock when it was added. Deleting a session adds a key with that session and an
+	// empty id. This tombstone is newer than the ids that it cancels, and keys are dropped
+	// oldest first, so it outlasts them. Each id also gets a second key with an empty session,
+	// which finds the id in any session.
 	clocks map[uint64]uint64
 	clock  uint64              // the number of additions
 	runs   map[uint64][]uint64 // the added keys, by run: clock / runIDs
-	// trimmed is how many of the keys ever added lie before the point up to which trimTo has
-	// dropped them. Keys are grouped in runs of runIDs, and this point may be in the middle of
-	// a run.
+	// trimmed is how many keys, counted from the first one ever added, trimTo has discarded or
+	// found already gone. Keys are stored in groups of runIDs, and trimmed need not be a
+	// multiple of that, so the oldest group may be incomplete.
 	trimmed uint64
 	// unsaved has the runs that have changed since they were saved; nil without checkpoints.
 	unsaved map[uint64]struct{}
@@ -176,9 +178,10 @@ func (t *ReportedIDs) Clock() uint64 {
 	return t.clock
 }
 
-// Cut begins a checkpoint of the remembered ids, which are saved in numbered runs of runIDs
-// keys. It returns the numbers of the runs that have changed since they were saved, or of all
-// runs if whole is set. From then on, t tracks which runs change.
+// Cut begins a checkpoint of the remembered OpenTelemetry event ids, whose hashes are saved in
+// numbered groups (runs) of runIDs each. It returns the numbers of the runs that have changed
+// since they were saved, or of all runs if whole is set or changes were not being tracked. From
+// then on, t tracks which runs change.
 func (t *ReportedIDs) Cut(whole bool) []uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -10,11 +10,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// Insert appends a new entry of fleet f to the log and, if it is an ordinary event, atomically
-// to its session's buffer (R141 to R144). key is the event's entry.DedupeKey, and millis is
-// when it was stored. stamp says whether the relay wrote the session's owner and holder (its
-// exclusive publisher) into the event when it was admitted. The caller has reserved room in the
-// log. Any goroutine.
+// Insert appends a new entry of fleet f to the in-memory log and, if it is an ordinary event
+// (one that replays include), atomically to its session's buffer (R141 to R144). key is the
+// event's entry.DedupeKey, and millis is when it was stored. stamp says whether the relay wrote
+// the session's owner and holder (its exclusive publisher) into the event when it was admitted.
+// The caller has reserved room in the log. Any goroutine.
 func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, stamp history.Stamp) {
 	ev := entry.EventOf(e)
 	switch ev.Class() {
@@ -34,10 +34,10 @@ func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, s
 	}
 }
 
-// summarize adds a new entry to its session's summary. It must run before the entry is
-// appended, for two reasons. The summaries then include every event before any cursor that a
-// client can get. And a concurrent deletion that removes the entry from its buffer also
-// removes it from the summary.
+// summarize adds a new entry to its session's summary. It must run before the entry is appended
+// to the in-memory log and the session's buffer, for two reasons. The summaries then include
+// every event before any cursor that a client can get. And a concurrent deletion that removes
+// the entry from its buffer also removes it from the summary.
 func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, stamp history.Stamp) summary.Added {
 	w := summary.Write{
 		Event:  ev,
@@ -76,15 +76,16 @@ func (f *Fleet) Spend(w summary.Write, added summary.Added) {
 	}
 }
 
-// NewsFunc is called for each new question, and each run that has finished or failed, once the
-// session's summary has the event. It drives push notifications. millis is when the event was
-// stored. It can run on a loop, so it must not block.
+// NewsFunc is called for each new question from an agent to a person, and each agent run that
+// has finished or failed, once the session's summary has the event. It drives push
+// notifications. millis is when the event was stored. It can run on an event loop, so it must
+// not block.
 type NewsFunc func(f *Fleet, ev *aep.Event, millis int64)
 
 // DropSession removes a session from f's buffers and summaries and from the in-memory log,
-// including the audit copies of its commands. It scans the whole log, so do not call it on a
-// loop. marker is the position of the deletion marker in the history, or zero without a
-// history.
+// including the copies of its commands that were published for auditing. It scans the whole
+// log, so do not call it on an event loop. marker is the position of the deletion marker in the
+// stored history, or zero without a history.
 func (h *Hub) DropSession(f *Fleet, name string, marker summary.Place) {
 	before := f.Buffers.Delete(name)
 	f.Summaries.Delete(name, marker)

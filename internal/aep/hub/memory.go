@@ -13,9 +13,9 @@ import (
 // charged to it.
 const DefaultKeptBytes = 512 << 20
 
-// Divide makes the fleets share a memory budget fairly, each through an account under its
-// name. If the relay can have only one fleet, that fleet may use the whole budget (R1831).
-// Call it before serving.
+// Divide makes the fleets share a memory budget fairly, each through an account under its name.
+// If the relay can have only one fleet, that fleet may use the whole budget (R1831). A refusal
+// by the budget is counted for the fleet under the resource why. Call it before serving.
 func (h *Hub) Divide(b *share.Budget, why Held) {
 	b.Undivided = h.Auth.HasOneFleet
 	b.OnRefusal = func(holder string) {

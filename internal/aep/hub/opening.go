@@ -7,8 +7,9 @@ import (
 )
 
 // opening remembers the first event of each new session while that event waits to be stored.
-// The first event decides whose the session is (R644), and admission must know that before the
-// session has a buffer. The journal's budget bounds its size. Any goroutine.
+// The first event decides who may use the session (R644), and the checks on further events need
+// that before the session has a buffer. Its size is bounded by the memory budget for events
+// that wait to be stored. Any goroutine.
 type opening struct {
 	mu       sync.Mutex
 	sessions map[string]openingSession

@@ -67,8 +67,8 @@ func (f *Fleet) ownerRefusal(g *auth.Grant, ev *aep.Event) string {
 // Stamp returns the event as the fleet stores it. In a fleet with owners, the relay writes the
 // session's owner (a person) and holder (its exclusive publisher, if any) into the event, and
 // removes any that the publisher wrote (R1711, R2520). Stamp may overwrite sc's state. It must
-// be called after admission, when the owner is settled. An additional earlier call is only an
-// optimization, which leaves the later one less to do.
+// be called after the event has been admitted, because only then is the owner settled. An
+// additional earlier call is only an optimization, which leaves the later one less to do.
 func (f *Fleet) Stamp(sc *aep.Scanner, g *auth.Grant, ev *aep.Event) *aep.Event {
 	events := [...]*aep.Event{ev}
 	f.StampAll(sc, g, events[:])
@@ -131,10 +131,11 @@ func (f *Fleet) claimCounts(k *Claimant, session string, t summary.Ownership) bo
 }
 
 // OwnerBehind returns the person for whom the agent on socket k works, or "". Only a sender who
-// may answer for that person may send k a command. The person is normally the session's owner.
-// But a deletion, a restore or a restart can make the relay forget the owner while that
-// person's agent is still waiting for an answer. The person behind the claimant's grant then
-// counts as the owner (R2525). The caller holds the claim's lock.
+// may answer for that person may send k a command other than cancel or pause. The person is
+// normally the session's owner. But a deletion, a restore or a restart can make the relay
+// forget the owner while that person's agent is still waiting for an answer. The person who
+// would own a new session begun with k's grant then counts as the owner (R2525), unless the
+// session began before owners were turned on. The caller holds the claim's lock.
 func (f *Fleet) OwnerBehind(k *Claimant, t summary.Ownership) string {
 	precedesSetting := t.Exists && t.Stamp == history.Unstamped
 	if t.Owner != "" || precedesSetting || !f.HasOwners() {

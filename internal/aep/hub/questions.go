@@ -9,13 +9,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 )
 
-// maxQuestionSearch is how many of a session's latest events are searched for an earlier
-// question with the same id, when that question is closed and so no longer in the summary.
+// maxQuestionSearch is how many of a session's latest buffered events are searched when an
+// agent's question reuses an id, to compare it with the earlier question. The search is needed
+// only if the session's summary no longer has that question's text, as after it was answered.
 const maxQuestionSearch = 1024
 
-// checkRepeatedQuestion counts and logs a question that reuses an earlier question's id with
-// different content (R1701). open is the earlier question if the summary still has its text.
-// Otherwise the session's buffer is searched, which does not have ev yet.
+// checkRepeatedQuestion counts and logs an agent's question ev that reuses an earlier
+// question's id with different content (R1701). open is the earlier question if the session's
+// summary still has its text. Otherwise the session's buffer is searched, which does not have
+// ev yet.
 func (h *Hub) checkRepeatedQuestion(f *Fleet, ev, open *aep.Event) {
 	differs := open != nil && !open.SameData(ev)
 	if open == nil {

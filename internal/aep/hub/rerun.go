@@ -20,9 +20,9 @@ const (
 )
 
 // checkRerun detects a publisher that runs an ended session again, and restarts seq without
-// raising the epoch. It counts and logs such an event (R2403). The caller has just added e to
-// its session's buffer, with the result o, and has found that e's sequence is not after the
-// session's final event. That final event was stored at endedMillis or earlier.
+// raising the epoch. It counts and logs such an event (R2403). The caller has just offered e to
+// its session's buffer, with the result o, and has found that e's epoch and seq are not after
+// the session's final event. That final event was stored at endedMillis or earlier.
 func (h *Hub) checkRerun(f *Fleet, e *stream.Entry, o session.Outcome, endedMillis int64) {
 	if !f.isRerun(e, o, endedMillis) {
 		return
@@ -50,9 +50,9 @@ func (f *Fleet) isRerun(e *stream.Entry, o session.Outcome, endedMillis int64) b
 	if held != nil && held != e {
 		return o.Buffered || o.Conflicts > 0 // a resend is neither
 	}
-	// The buffer has no other event with this sequence, which is likely because ended sessions
-	// are evicted first. So go by the event's own time: a rerun happened after the session's
-	// end.
+	// The buffer has no other event with this epoch and seq to compare with. That is common,
+	// because ended sessions are evicted first. So go by the event's own timestamp: it belongs
+	// to a second run if it is more than clockSlack after the session's end.
 	happened, ok := ev.Time()
 	return ok && happened.Sub(time.UnixMilli(endedMillis)) > clockSlack
 }

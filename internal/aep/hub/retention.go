@@ -99,9 +99,10 @@ func (h *Hub) warnOfForgottenQuestions(f *Fleet, shareBytes int64) {
 // typicalEventBytes is what an event of 600 bytes counts in a buffer.
 const typicalEventBytes = 1000
 
-// LogReach logs how many events the buffers of the configured fleets can hold, with one line
-// for all fleets that have equal limits. The line is a warning if the history holds more,
-// because from=all replays only the buffers (R858).
+// LogReach logs how many events the in-memory replay buffers of the configured fleets can hold,
+// with one line for all fleets that have equal limits. The line is a warning if the history on
+// disk, of historyBytes, can hold more, because a subscription with from=all replays only the
+// buffers (R858).
 func (h *Hub) LogReach(historyBytes int64) {
 	var bounds []session.Config
 	fleets := map[session.Config][]string{}
@@ -133,10 +134,10 @@ func listFleets(names []string) string {
 	return strings.Join(names, ",")
 }
 
-// LastUnlistedLoss returns the latest log position at which the session buffers may have lost
-// an event without a trace, or 0. A replay (session.Merge) reports ordinary losses as gaps, but
-// it cannot see that a whole session was forgotten, or that an event was left out because it
-// reuses an id.
+// LastUnlistedLoss returns the latest position in the in-memory log at which the session
+// buffers may have lost an event without a trace, or 0. A replay (session.Merge) reports
+// ordinary losses as gaps, but it cannot see that a whole session was forgotten, or that an
+// event was left out because it reuses an id.
 func (f *Fleet) LastUnlistedLoss() stream.Pos {
 	return max(f.Buffers.Forgotten(), stream.Pos(f.conflictAt.Load()))
 }

@@ -11,8 +11,8 @@ func MissingRight(r auth.Right) string { return "the token does not have the rig
 
 // FirstEvent returns a session's buffered event with the lowest sequence, or else its first
 // event that is waiting to be stored, or nil. For grants with a filter, this event decides
-// whose the session is (R644). Publishers can write any attribute, so a later event or a
-// command proves nothing.
+// access: the grant may use the session only if its filter covers this event (R644). Publishers
+// can write any attribute, so a later event or a command proves nothing.
 func (f *Fleet) FirstEvent(session string) *aep.Event {
 	e := f.Buffers.First(session)
 	if e == nil {
@@ -56,10 +56,11 @@ func (f *Fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
 	return foreign
 }
 
-// claimWithin reports whether a grant that is limited by filter may reach socket k, which
-// receives the commands of a session that has no buffered events to test the filter on. It may
-// if k's own grant has the same filter, or if the filter matches the session's name and k's
-// agent. The caller holds the claim's lock.
+// claimWithin reports whether socket k's claim on a session (its registration to receive the
+// session's commands) falls within a grant's filter. It stands in for testing the session's
+// first event when there is none, to decide whether the grant may publish into, claim or
+// command the session. It is true if k's own grant has the same filter, or if the filter
+// matches the session's name and k's agent. The caller holds the claim's lock.
 func (k *Claimant) claimWithin(filter *aep.Filter, session string) bool {
 	own := k.Grant.Filter
 	return (own != nil && own.Canonical() == filter.Canonical()) || filter.MatchClaim(session, k.Hello.Agent)
@@ -82,9 +83,10 @@ func (f *Fleet) MayClaim(g *auth.Grant, agent, session string) bool {
 	return !f.isForeign(filter, session)
 }
 
-// ReachableBy reports whether a command from a grant with this filter may be routed to k,
-// which claims the session. filter may be nil. first is the session's FirstEvent. The caller
-// holds the claim's lock.
+// ReachableBy reports whether a command from a grant with this filter may be routed to socket
+// k, which has registered for (claimed) the session's commands. filter may be nil. first is the
+// session's FirstEvent. If there is one, both filter and the filter of k's own grant must cover
+// it. The caller holds the claim's lock.
 func (k *Claimant) ReachableBy(filter *aep.Filter, session string, first *aep.Event) bool {
 	if first == nil {
 		return filter == nil || k.claimWithin(filter, session)

@@ -9,18 +9,19 @@ import (
 // fleetBytes estimates a fleet that holds nothing. Most of it is its buffers' shards.
 const fleetBytes = 32 << 10
 
-// besideState scales a memory budget down when state that cannot be dropped, such as usage
-// totals, takes up memory. It uses the same proportion by which that state shrinks the session
-// buffers, but leaves at least a quarter (R3028). Shrinking only the buffers would not free
-// enough, because the in-memory log still refers to their events.
+// besideState returns budget, scaled down to make room for state that cannot be dropped, such
+// as usage totals. That state already reduces the memory allowed for session buffers. budget is
+// reduced in the same proportion, but to no less than a quarter (R3028). Shrinking only the
+// buffers would not free enough, because the in-memory log still refers to their events.
 func (h *Hub) besideState(budget int64) int64 {
 	left := float64(h.Memory.BuffersBeside(h.stateBytes)) / float64(h.Memory.Buffers)
 	return max(int64(float64(budget)*left), budget/4)
 }
 
-// trimSummaries trims the fleets' summaries when there are so many fleets that their
-// guaranteed minimum shares add up to more than the memory limit allows (R3021). It returns
-// the fleets and, for each, the bytes above its share that could not be dropped.
+// trimSummaries trims the fleets' session summaries when there are so many fleets that their
+// guaranteed minimum shares add up to more than the memory limit allows (R3021). It returns the
+// fleets and, for each, by how many bytes its summaries still exceed the common size to which
+// they were to be trimmed.
 func (h *Hub) trimSummaries() (fleets []*Fleet, excess []int64) {
 	fleets = h.All()
 	sizes := make([]int64, len(fleets))
@@ -55,9 +56,10 @@ func (h *Hub) trimSummaries() (fleets []*Fleet, excess []int64) {
 // for each session, and some session summaries: summaries[i] bytes of them for fleets[i].
 //
 // An equal share for each fleet would not bound the sum, because this memory is never taken
-// back: the first fleet would keep all the room, the second would add half as much, and so on.
-// Instead there is a reserve beyond the normal room. A fleet may grow into it while the fleet
-// uses less than remains free, or less than an equal part of the reserve.
+// back: the first fleet would keep the whole allowance, the second would add half as much, and
+// so on. Instead there is a reserve beyond the normal allowance. Once the reserve is in use, a
+// fleet's totals or summaries may grow only while they are smaller than the free part of the
+// reserve, or than the reserve divided by the number of fleets.
 func (h *Hub) holdLargest(fleets []*Fleet, summaries []int64) {
 	totals := make([]int64, len(fleets))
 	for i, f := range fleets {

@@ -61,17 +61,20 @@ func (h *Hub) addOwnTables() {
 	})
 }
 
-// trimSessions evicts session buffers, except those of sessions with an open question. A grant
-// with a filter finds its questions in those buffers, and a buffer's first event is what keeps
-// grants with other filters out of the session (R3025).
+// trimSessions evicts session buffers until their overhead is at most bytes. It spares sessions
+// in which an agent's question awaits an answer, for two reasons. A client whose grant has a
+// filter finds its questions in those buffers. And access to a session is decided by its first
+// buffered event, so eviction would let in grants with other filters (R3025).
 func (h *Hub) trimSessions(f *Fleet, bytes int64) {
 	evicted := f.Buffers.TrimOverheadTo(bytes, f.Summaries.HasQuestion)
 	h.retention.evicted.Add(int64(evicted))
 	f.sparedBytes = max(f.Buffers.OverheadBytes()-bytes, 0)
 }
 
-// trimTables keeps all tables of all fleets within one budget, and reports whether it has
-// freed anything. It trims the largest fleets down to a common size (R3020).
+// trimTables keeps the droppable data (caches and indexes; see Table) of all fleets within one
+// memory budget, and reports whether it has freed anything. It trims the largest fleets down to
+// a common size (R3020). If short is set, the process is short of memory and the budget is cut
+// to a quarter.
 func (h *Hub) trimTables(short bool) (freed bool) {
 	room := h.besideState(h.Memory.Budget)
 	if short {

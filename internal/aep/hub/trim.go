@@ -8,9 +8,10 @@ import (
 // fitInterval spaces the measurements of all fleets' tables.
 const fitInterval = 50 * time.Millisecond
 
-// FitMemory keeps the memory of all fleets together within the memory plan, which must have a
-// limit. short says that the process is short of memory now, which makes it trim more. It
-// reports whether it has freed anything. One goroutine at a time, off the loops.
+// FitMemory keeps the memory of all fleets together within the budgets that h.Memory derives
+// from the process's memory limit. That limit must be set. short says that the process is short
+// of memory now, which makes it trim more. It reports whether it has freed anything. One
+// goroutine at a time, outside the event loops.
 func (h *Hub) FitMemory(short bool) (freed bool) {
 	if short || time.Since(h.fitted) >= fitInterval {
 		freed = h.trimTables(short)
@@ -20,9 +21,10 @@ func (h *Hub) FitMemory(short bool) (freed bool) {
 	return h.trimBuffers(short) || freed
 }
 
-// trimBuffers keeps the replay buffers of all fleets together within the memory plan, and
-// reports whether it trimmed any. It trims the largest fleets down to a common size (R2793).
-// Fleets whose buffer size the operator has set are exempt, unless memory is short.
+// trimBuffers keeps the replay buffers of all fleets together within their part of the
+// process's memory limit, and reports whether it trimmed any. It trims the largest fleets down
+// to a common size (R2793). Fleets whose buffer size the operator has set are exempt, unless
+// memory is short.
 func (h *Hub) trimBuffers(short bool) (trimmed bool) {
 	var fleets []*Fleet
 	var sizes []int64

@@ -17,9 +17,10 @@ func Narrow(g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling) (*aep.Filter
 	return entry.Shared(filter.And(g.Filter), nil), ceiling
 }
 
-// Confine returns the selector and the replay plan of a subscription. It restricts the
-// subscription to the fleets that g may see, and keeps the replay from revealing anything
-// about events outside g's filter. own is g's fleet, and filter is a result of Narrow.
+// Confine returns a subscription's selector, which picks its events, and its plan for replaying
+// buffered events. It restricts the subscription to the fleets that g may see, and keeps the
+// replay from revealing anything about events outside g's filter. own is g's fleet, and filter
+// is the client's filter, which Narrow has already limited to g.
 func (h *Hub) Confine(g *auth.Grant, own *Fleet, filter *aep.Filter, plan fanout.Plan) (fanout.Selector, fanout.Plan) {
 	plan.Sources = func() (sources []*session.Buffers) {
 		for _, f := range h.FleetsOf(g) {

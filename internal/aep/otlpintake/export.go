@@ -95,9 +95,10 @@ func (e *Export) Start(bytes int64) *Refusal {
 	return nil
 }
 
-// run prepares the export's events on a goroutine of its own, and then passes them to the loop
-// to submit. While it waits for earlier exports of the same sessions, one of them may add this
-// export to its own commit, and then finishes the work instead.
+// run prepares the export's events on a goroutine of its own, and then passes them to the event
+// loop, which submits them to the store. While it waits for earlier exports of the same
+// sessions, one of them may add this export to its own commit, and then finishes the work
+// instead.
 func (e *Export) run() {
 	g := &group{exports: []*Export{e}}
 	g.failure = &Refusal{Status: 500, Reason: store.ErrInternal.Error()} // after a panic
@@ -264,9 +265,9 @@ func (e *Export) number(slot *share.Turn, earlier numbering) ([]*aep.Event, numb
 	return events, own, nil
 }
 
-// recount splits the count of mapped records into mapped, rejected and duplicate ones.
-// rejected has an entry for each record that is not a duplicate, which is true if the record
-// was rejected.
+// recount splits c.Mapped, the number of OTLP records that were converted to events, into
+// accepted (still called Mapped), rejected and duplicate records. rejected has an entry for
+// each record that is not a duplicate, which is true if the record was rejected.
 func (c *Counts) recount(rejected map[recordID]bool) {
 	c.Duplicate, c.Mapped = c.Mapped-int64(len(rejected)), 0
 	for _, is := range rejected {

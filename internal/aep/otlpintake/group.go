@@ -16,13 +16,14 @@ import (
 // megabyte. A larger export is stored alone.
 const maxGroupEvents = 2048
 
-// group is a run of exports for the same sessions that are stored in one commit (R4210). The
-// first export holds the lock on those sessions, and the others were waiting behind it. Their
-// events form one submission, which keeps them in order and gives them one outcome. It
-// implements store.Submitter.
+// group is a series of OTLP exports for the same sessions that are stored in one commit
+// (R4210). The first export holds the lock on those sessions, and the others were waiting
+// behind it. Their events form one submission, which keeps them in order and gives them one
+// outcome. It implements store.Submitter.
 //
-// A group belongs to its first export's loop, but to that export's goroutine while it runs.
-// Exports that share a trace are never in one group, because each must lock the trace first.
+// Only the first export's goroutine may use a group while that goroutine runs, and afterwards
+// only that export's event loop. Exports that share a trace are never in one group, because
+// each must lock the trace first.
 type group struct {
 	exports   []*Export
 	events    []*aep.Event // numbered and admitted
@@ -55,8 +56,9 @@ func (g *group) prepare() *Refusal {
 }
 
 // gather adds to the group the exports that are waiting for the first export's lock on its
-// sessions, so that all are stored in one commit. It must run before this node catches up with
-// the stored event history, because catching up has to cover every event that was acknowledged
+// sessions, so that all are stored in one commit. It stops at maxGroupEvents, and adds none if
+// one of the sessions has no stored event yet. It must run before this node catches up with the
+// stored event history, because catching up has to cover every event that was acknowledged
 // before any export of the group arrived (R1228).
 func (g *group) gather() {
 	first := g.exports[0]

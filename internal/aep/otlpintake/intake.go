@@ -23,9 +23,9 @@ const (
 	// exportSpanBytes estimates the memory of one span, of any kind, in its export's index of
 	// spans.
 	exportSpanBytes = 256
-	// largeExportBytes is the most that one body is charged in the budget for exports. Any
-	// excess stays charged to the budget for request bodies, so that a large export leaves
-	// room for other fleets' exports.
+	// largeExportBytes is the most that one request body is charged in the memory budget for
+	// OTLP exports that wait to be stored. Any excess stays charged to the budget for request
+	// bodies, so that a large export leaves room for other fleets' exports.
 	largeExportBytes = 8 << 20
 )
 
@@ -81,9 +81,9 @@ func (t *Intake) forget(e hub.Erasure) {
 	t.uses.mu.Unlock()
 }
 
-// exportSlots returns how many exports may compute at once. It leaves half of the processors
-// to the loops. It allows at most four, because more would only multiply the memory used for
-// decoding.
+// exportSlots returns how many exports may be decoded or converted to events at once. It leaves
+// half of the processors to the event loops. It allows at most four, because more would only
+// multiply the memory used for decoding.
 func exportSlots() int { return min(max(runtime.GOMAXPROCS(0)/2, 1), 4) }
 
 func (t *Intake) count(c Counts) {
@@ -122,9 +122,10 @@ func (t *Intake) of(f *hub.Fleet) *fleetExports {
 	return t.fleets[f]
 }
 
-// hold reserves n more bytes of the budget for the export, and reports whether it could. The
-// check ignores what this export already holds, so an export of any size fits eventually, once
-// others have finished (R1230).
+// hold reserves n more bytes for the export in its fleet's share of the memory budget for
+// exports, and reports whether it could. The check for room counts neither n nor what this
+// export already holds, so an export of any size fits eventually, once others have finished
+// (R1230).
 func (e *Export) hold(n int64) bool {
 	account := e.intake.budget.Account(e.Fleet.Name)
 	if !account.HasRoomBeside(e.held) {
@@ -151,9 +152,9 @@ func (t *Intake) exportsFull() *Refusal {
 // Compute calls work, which must not wait, when the fleet has a slot.
 func (t *Intake) Compute(f *hub.Fleet, work func(*share.Turn)) { t.turns.Do(f.Name, work) }
 
-// decoders returns the pool of slots in which to decode the export. One pass over a body
-// cannot be interrupted, so large exports have a separate slot, where they do not delay small
-// ones (R2362).
+// decoders returns the semaphore that limits concurrent decoding for an export of this size.
+// One pass over a body cannot be interrupted, so large exports have one of their own, with a
+// single slot, and do not delay small ones (R2362).
 func (e *Export) decoders() *share.Turns {
 	if e.held >= largeExportBytes {
 		return e.intake.large

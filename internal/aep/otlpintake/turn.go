@@ -26,10 +26,10 @@ type turn struct {
 	taken bool  // into the group of an earlier turn
 }
 
-// await locks the traces or sessions named by keys for the export of own, waiting until all
-// earlier exports have released them. It joins the queues of all these locks in one step, so
-// two exports cannot deadlock. It reports whether an earlier export has meanwhile taken this
-// one over, to store both in one commit. If so, the caller must not touch the export again.
+// await locks the traces or sessions named by keys for own.export, waiting until all earlier
+// exports have released them. It joins the queues of all these locks in one step, so two
+// exports cannot deadlock. It reports whether an earlier export has meanwhile taken this one
+// over, to store both in one commit. If so, the caller must not touch the export again.
 func (q *queues) await(own *turn, keys []string) (taken bool) {
 	own.ended = make(chan struct{})
 	var earlier []*turn
