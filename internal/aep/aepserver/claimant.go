@@ -18,12 +18,12 @@ const probeTimeout = 5 * time.Second
 // claimBytes is the memory of a claim besides its name: a list element and two map entries.
 const claimBytes = 240
 
-// claimed is the sessions that a socket claims.
+// claimed is the sessions that a socket claims, which means that it receives their commands.
 //
 // When a connection breaks without the relay noticing, the agent's dead connection and its new
 // one both claim its sessions. The relay cannot tell from their identities which is alive, so
-// it sends a ping. If a socket does not answer, its claims are suspended: they are taken out
-// of the fleet's shared map until the socket sends something again.
+// it sends a ping. If a socket does not answer, its claims are suspended: they are taken out of
+// the fleet's shared map until the socket sends something again.
 type claimed struct {
 	hub.Claimant // what other loops see
 
@@ -39,7 +39,7 @@ type claimed struct {
 
 // claim registers the socket to receive a session's commands, or marks its existing claim as
 // recently active (R145). Consumers and closed sockets claim nothing. If the socket would
-// exceed maxClaims or its fleet's share of memory, its least recently active claim is dropped
+// exceed maxClaims or its fleet's share of memory, its least recently active claims are dropped
 // (R146, R1835). holder identifies the session's only permitted publisher if the session is
 // exclusive, and is "" otherwise.
 func (k *socket) claim(session, holder string) {

@@ -119,8 +119,8 @@ func (k *socket) OnTimer() {
 }
 
 // OnShutdown implements serve.StreamHandler. The socket first gets the events that are already
-// in the log, because those were acknowledged to their publishers. The timer keeps a slow
-// consumer from holding up the shutdown (R462).
+// in the in-memory log, because those were acknowledged to their publishers. The timer keeps a
+// slow consumer from holding up the shutdown (R462).
 func (k *socket) OnShutdown() {
 	if k.Greeting.Load() == nil {
 		k.peer.CloseSocket(1001, "shutting down", serve.CloseTimeout)

@@ -6,9 +6,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
-// ShareCommits lets routine events wait briefly to share a commit (group commit), provided
-// that the default delivery delay of subscriptions is long enough to hide that wait (R1910).
-// Call it before serving.
+// ShareCommits lets events that are not urgent wait briefly to share a commit (group commit),
+// provided that the default delivery delay of subscriptions is long enough to hide that wait
+// (R1910). Call it before serving.
 func (s *Surface) ShareCommits() { s.store.ShareCommits(max(s.cfg.Delay, s.cfg.MinDelay)) }
 
 // OnHeldInput implements serve.HoldHandler.

@@ -12,7 +12,8 @@ import (
 )
 
 // healthz implements GET /healthz. It always answers 200, because probes have no token. The
-// counts are only for a grant that may see them (R50). grant is nil without a valid token.
+// body includes the relay's counts only for a grant that may see them (R50). grant is nil
+// without a valid token.
 func (s *Surface) healthz(x *serve.Exchange, grant *auth.Grant) {
 	body := []byte(`{"ok":true`)
 	if grant != nil {

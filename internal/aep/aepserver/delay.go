@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// delayOf returns how long the relay may delay a subscription's routine events in order to
+// delayOf returns how long the relay may delay a subscription's non-urgent events in order to
 // batch them (R1022). Urgent events are never delayed; [aep.Event.Urgent] says which those are,
 // and what else they skip. asked is the value that the subscriber gave, or "". An invalid value
 // gets a warning and is never refused, because AEP lets clients send members and parameters

@@ -43,9 +43,9 @@ func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
 	}
 }
 
-// findAndDelete deletes a session on a relay with a history. The response says which fleets
-// had the session, so it first looks for summaries that are only in the catalog on disk. If
-// that lookup fails, the deletion still goes ahead.
+// findAndDelete deletes a session on a relay with a history. The response says which fleets had
+// the session, so it first looks for summaries that are only on disk. If that lookup fails, the
+// deletion still goes ahead.
 func (s *Surface) findAndDelete(x *serve.Exchange, g *auth.Grant, d *deletion) {
 	x.Keep()
 	w := s.worker(x.Worker())

@@ -62,9 +62,10 @@ func (d *dispatch) findInCluster() (then func()) {
 	return func() { d.audit(found) }
 }
 
-// audit stores the audit copy (R398) of a command that has a target, even if the target does
-// not support the command. The copy is stored before the command is forwarded, so that
-// subscribers see a command before its answer.
+// audit stores the audit copy (the command as an event for subscribers, R398) of a command that
+// has a target (the connection that claims its session), even if the target does not support
+// the command. The copy is stored before the command is forwarded, so that subscribers see a
+// command before its answer.
 func (d *dispatch) audit(found control.Claimants) {
 	s := d.k.s
 	if found.Count > 1 {
@@ -111,9 +112,10 @@ func (d *dispatch) OnStored(_ *aep.Event, err error) {
 	}
 }
 
-// recheck runs after the command has waited. It refuses the command if the sender's token has
-// expired or been revoked, or if the session no longer has a valid claimant on this node. If
-// the target is on another node, that node checks its own claims.
+// recheck runs after the command has waited for other nodes or for the store. It refuses the
+// command if the sender's token has expired or been revoked, or if the session no longer has a
+// valid claimant (the connection that receives its commands) on this node. If the claimant is
+// on another node, that node checks its own claims.
 func (d *dispatch) recheck() {
 	s := d.k.s
 	if err := s.cfg.Auth.Ended(d.grant, d.k.w.Loop().Now()); err != nil {
@@ -156,8 +158,9 @@ func (d *dispatch) finish(why control.Refusal) {
 	}
 }
 
-// reject ends a command that was refused before it got an audit copy. These are the only
-// commands whose log lines are rate-limited, and so can be missing from the audit trail.
+// reject ends a command that was refused before it got an audit copy (the command stored as an
+// event for subscribers). These are the only commands whose log lines are rate-limited, and so
+// can be missing from the audit trail.
 func (d *dispatch) reject(why control.Refusal) {
 	d.grant.Count(auth.Refused, 1)
 	if skipped, ok := d.k.s.refusalLines.ofGrant(d.grant).Allow(d.k.w.Loop().Now()); ok {
@@ -180,8 +183,9 @@ func (d *dispatch) log(fleet string, why control.Refusal, skipped int64) {
 		"outcome", cmp.Or(why.Code, "routed"), "client", d.client.String(), "lines_left_out", skipped)
 }
 
-// askNodes runs ask off the loop, and then its result on the loop. It returns
-// false, and runs neither, if too many of the fleet's requests are waiting.
+// askNodes runs ask, which queries the cluster's other nodes, on a new goroutine. It then runs
+// the function that ask returns on the socket's loop. It returns false, and runs neither, if
+// too many of the fleet's requests to other nodes are already waiting.
 func (k *socket) askNodes(ask func() (then func())) bool {
 	if !k.s.router.CountAsking(k.fleet, 1) {
 		return false

@@ -1,5 +1,6 @@
 // Package aepserver serves the Agent Event Protocol (AEP) over HTTP, server-sent events (SSE)
 // and WebSocket. It has the routes, and owns the state of each request, stream and socket.
+// The server's type is [Surface]: a surface is the set of endpoints for one protocol.
 //
 // # The problem
 //
@@ -30,7 +31,8 @@
 //	hub.Admit: check the grant's rights, then the rate limits
 //		if the grant forbids the event, refuse it
 //		if a rate is exceeded, refuse a request (429), but make a socket wait (R649, R2400)
-//	store.Submit: wait for the fleet's admission window
+//	Fleet.Stamp: if sessions have owners, write the session's owner into the event
+//	store.Submit: wait for the fleet's admission window (its limit on events in progress)
 //		with a history, commit the event to the disk or to NATS
 //		hub.Insert: add it to its session's summary and buffer, and append it to the log
 //		wake the loops, which deliver it to their subscribers
@@ -61,9 +63,10 @@
 //
 // # Delivery delays
 //
-// The engine may delay routine events to batch its writes, by as much as the subscription
-// allows. delay.go chooses that delay. Peer.Reply first sends the delayed events, and
-// Peer.Urgent does not, so heartbeats use Peer.Urgent.
+// The engine may delay non-urgent events to batch its writes, by as much as the subscription
+// allows. delay.go chooses that delay. A Peer (from engine/serve) is the engine's handle for
+// one open stream or socket. Peer.Reply first sends the delayed events, and Peer.Urgent does
+// not, so heartbeats use Peer.Urgent.
 //
 // # Tokens that end
 //

@@ -86,9 +86,10 @@ func (s *Surface) erase(name string, isForced bool) (body []byte, err error) {
 	if err == nil && s.cfg.FinishErasures != nil {
 		err = s.cfg.FinishErasures()
 	}
-	// Every node records exactly this time of the erasure. The operator may copy it into the
-	// access file. The nodes then see that they have already applied that erasure, and so do
-	// not refuse to serve the fleet (R3920).
+	// Every node records exactly this time for the erasure. The operator may copy it into the
+	// access file, to declare that the fleet's data up to that time belongs to a former owner.
+	// The nodes then see that they have already applied that erasure, and so do not refuse to
+	// serve the fleet (R3920).
 	erased := s.hub.ErasedAt(name).UTC().Format(time.RFC3339Nano)
 	return fmt.Appendf(nil, `{"fleet":%q,"found":%t,"erased":%q,%s}`, name, found, erased, members), err
 }

@@ -65,9 +65,9 @@ func parseBytes(text string) int {
 	return max(n, 0)
 }
 
-// sessions implements GET /sessions. Without since, it lists the sessions that have a
-// buffer or an open question (R57). With since, it lists summaries, which outlive the
-// buffers (R842).
+// sessions implements GET /sessions. Without since, it lists the sessions that have recent
+// events buffered in memory, or an unanswered question to a person (R57). With since, it lists
+// summaries, which outlive the buffers (R842).
 func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	q, ok := s.parseQuery(x, g, "limit", defaultSessions)
 	if !ok {

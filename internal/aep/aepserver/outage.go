@@ -5,9 +5,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 )
 
-// The reason and detail with which a node disconnects watchers and readers with a cursor when
-// it has been unable to reach the cluster's log for too long, so that they go to another node
-// (R1632).
+// The reason and detail with which a node disconnects watchers of the session list and readers
+// with a cursor, when it has been unable to reach the cluster's history in NATS for too long,
+// so that they go to another node (R1632).
 const (
 	reasonUnready = "unready"
 	detailUnready = "this node cannot reach its cluster's log"
@@ -60,8 +60,8 @@ func (w *worker) announce(h serve.StreamHandler, refuses bool) {
 }
 
 // sendAway closes the socket so that its client reconnects to another node. It is also how a
-// subscribe or watch frame is refused during an outage, because clients do not retry after an
-// error frame.
+// subscribe or watch frame is refused while the node has lost contact with the history, because
+// clients do not retry after an error frame.
 func (k *socket) sendAway() {
 	k.closeWith(1013, reasonUnready, serve.CloseTimeout, k.stopDelivery(reasonUnready, detailUnready))
 }

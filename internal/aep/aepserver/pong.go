@@ -12,8 +12,9 @@ const (
 	maxDeferredPongs  = 8
 	maxDeferredTBytes = 40
 	// awaitedBytes is how many bytes of unstored events must precede a ping for it to start a
-	// commit at once, without waiting for a shared one. A publisher that sends so much within
-	// that wait of 25 ms is likely to wait for the pong before it sends more.
+	// commit at once, instead of waiting up to 25 ms to share a commit with other events. A
+	// publisher that sends so much within that time is likely to wait for the pong before it
+	// sends more.
 	awaitedBytes = 4 << 10
 )
 
@@ -96,9 +97,9 @@ func (k *socket) sendDeferred(storedBytes int32) {
 	}
 }
 
-// noteSlowed makes the next pong name the rate limit that is delaying an event (R4030). That
-// is an extension of AEP, so it applies only to a client whose hello has asked for another
-// extension: senders, cursors or a heartbeat.
+// noteSlowed makes the next pong name the rate limit that is delaying an event (R4030). That is
+// an extension of AEP, so it applies only to a client whose hello has asked for another
+// extension: one of the options Senders, Cursor and Heartbeat.
 func (k *socket) noteSlowed(limit string) {
 	h := k.Greeting.Load()
 	if !h.Senders && !h.Cursor && h.Heartbeat == 0 {

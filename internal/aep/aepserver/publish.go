@@ -55,9 +55,9 @@ func (k *socket) onEvent(msg []byte) {
 		k.whenStoreHasRoom(func() { k.wake(forRoom) })
 		return
 	}
-	// Admission needs the session's owner. If the session's summary is only in the catalog on
-	// disk, the session would look like a new one, which anybody may take. A loop must not
-	// read the disk, so the message waits while the owner is loaded.
+	// The access checks need the session's owner. If the session's summary, which names the
+	// owner, is only on disk, the session would look like a new one, which anybody may take. A
+	// loop must not read the disk, so the message waits while the owner is loaded.
 	if names := store.OwnersToLoad(k.fleet, ev); len(names) > 0 {
 		k.wait(forAnswer, msg)
 		k.s.store.LoadOwners(k.fleet, names, func(err error) { k.w.OnLoop(func() { k.wakeAfterLoading(err) }) })
@@ -210,8 +210,8 @@ func (k *socket) OnQueued() { k.wake(forStored) }
 func unstoredSize(ev *aep.Event) int32 { return int32(min(ev.SizeBytes(), maxUnstoredBytes)) }
 
 // OnStored implements store.Submitter. If the journal was full, it submits the event again
-// later. After other temporary failures it closes the socket, so that no later pong can
-// acknowledge the lost event.
+// later. An event that is too large ever to be stored gets an error frame. After any other
+// failure it closes the socket, so that no later pong can acknowledge the lost event.
 func (k *socket) OnStored(ev *aep.Event, err error) {
 	k.unstoredBytes -= unstoredSize(ev)
 	k.chargeUnstored(ev, -1)

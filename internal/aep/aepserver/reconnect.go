@@ -13,8 +13,9 @@ const (
 	// reconnectSlot spreads 10,000 clients over 2 s.
 	reconnectSlot    = 200 * time.Microsecond
 	maxReconnectWait = 10 * time.Second
-	// minStreamWait is the least wait given to an SSE client. A browser's EventSource has no
-	// back-off: it repeats the last wait for as long as the relay is down.
+	// minStreamWait is the shortest time that an SSE client is told to wait before it
+	// reconnects. A browser's EventSource has no back-off: it repeats the last wait for as long
+	// as the relay is down.
 	minStreamWait = 100 * time.Millisecond
 )
 

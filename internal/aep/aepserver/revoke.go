@@ -55,8 +55,8 @@ func (s *Surface) accessEnded(g *auth.Grant, f *hub.Fleet, now time.Time) (why s
 }
 
 // isWithheld reports whether the node refuses to serve a fleet because it still has data of an
-// erased fleet with the same name. The fleet's connections are then closed as for a reset of
-// the history, after which all clients reconnect (R3923).
+// erased fleet with the same name. The fleet's connections are then closed with the reason
+// "history-reset", after which all clients reconnect (R3923).
 func (s *Surface) isWithheld(fleet string) bool {
 	return errors.Is(s.cfg.Auth.Withheld(fleet), auth.ErrWithheld)
 }

@@ -430,9 +430,9 @@ func (st *eventStream) Replayed() {
 }
 
 // Cut implements fanout.Owner: it disconnects the client, by dropping its unsent output and
-// resetting the connection (R427). The exception is a client whose unread events the log has
-// overwritten while it had no unsent output. It gets a comment that says so, and its stream
-// ends normally (R423).
+// resetting the connection (R427). The exception is a client whose unread events the in-memory
+// log has overwritten while it had no unsent output. It gets a comment that says so, and its
+// stream ends normally (R423).
 func (st *eventStream) Cut(c fanout.DisconnectReason) {
 	st.s.noteDisconnect(st.peer, "sse", reasonOf(c))
 	if c == fanout.DisconnectOverrun && st.peer.QueuedBytes() == 0 {

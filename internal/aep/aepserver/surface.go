@@ -151,7 +151,7 @@ func (s *Surface) Boot() string { return s.store.Boot() }
 
 // SealRequests is called at a shutdown, and stops acknowledging HTTP requests: unfinished ones
 // get 503. Streams are about to end, so a 202 could no longer promise delivery. Events that
-// were acknowledged earlier are already in the log. Any goroutine.
+// were acknowledged earlier are already in the in-memory log. Any goroutine.
 func (s *Surface) SealRequests() { s.store.Shut() }
 
 // Seal is SealRequests, and also stops answering pings on sockets, because a

@@ -11,21 +11,23 @@ import (
 
 const (
 	// othersTicks is for how many seconds after its last event a fleet still counts as
-	// publishing. An idle agent sends two heartbeats in that time. So the other fleets'
-	// windows stay small while it is connected, and its next question finds no backlog in
+	// publishing. While several fleets publish, each gets a smaller admission window (its limit
+	// on events in progress). An idle agent sends two heartbeats in that time, so its fleet
+	// keeps counting, and its next question to a person finds no backlog from other fleets in
 	// front of it.
 	othersTicks = 60
-	// stallLimit is how long a commit may take before the admission windows stop holding
-	// events back. During such a stall, events should reach the journal, whose own limits and
-	// timeouts give publishers an answer (R807, R868). It is checked once a second, so it
-	// takes effect after one to two seconds.
+	// stallLimit is how long a commit may take before the admission windows (each fleet's limit
+	// on events in progress) stop holding events back. During such a stall, events should reach
+	// the journal (the history's writer), whose own limits and timeouts give publishers an
+	// answer (R807, R868). It is checked once a second, so it takes effect after one to two
+	// seconds.
 	stallLimit = time.Second
 )
 
 // admission is the store's flow control. It shares the event loops' time among the fleets that
 // publish, and keeps the queues of an overloaded relay short. Each fleet has an
-// [admissionWindow], whose size comes from [sizing]. Without a history, a fleet that publishes
-// alone needs no window. Any goroutine.
+// [admissionWindow], a limit on its events in progress, whose size comes from [sizing]. Without
+// a history, a fleet that publishes alone needs no window. Any goroutine.
 type admission struct {
 	byFleet sync.Map // *admissionWindow by *hub.Fleet
 
@@ -76,9 +78,10 @@ func (a *admission) resizeLocked(g *admissionWindow) {
 	shared := a.isShared()
 	g.size = a.sizing.window(shared)
 	if shared && g.noisy {
-		// A noisy fleet's events stay in its window longer, until they are written to the
-		// subscribers, and those writes have a lower priority. With the same minimum window as
-		// the other fleets, it reached only a quarter of the rate that it has alone.
+		// A noisy fleet (one that publishes far more than the others) needs a higher minimum
+		// for its limit on events in progress. Its events count against the limit until they
+		// are written to the subscribers, and those writes have a lower priority. With the
+		// usual minimum, it reached only a quarter of the rate that it has alone.
 		g.size = max(g.size, 2*minWindow)
 	}
 }
@@ -116,8 +119,9 @@ func (s *Store) Submit(sub Submission) Progress {
 	return s.hold(g, sub)
 }
 
-// hold queues a submission until its admission window has room. The queue needs no limit of
-// its own: the memory budgets for input and for OpenTelemetry exports bound it.
+// hold queues a submission until its fleet's admission window (its limit on events in progress)
+// has room. The queue needs no limit of its own: the memory budgets for input and for
+// OpenTelemetry exports bound it.
 func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 	a := &s.admission
 	sub.Fleet.NoteHeld(hub.HeldForEvents)
@@ -138,10 +142,10 @@ func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 	return Blocked
 }
 
-// catchUpLocked frees the room in a window that is taken by events which every loop has
-// matched against its subscriptions. If the window is still busy, it wakes the loops that are
-// behind: a loop is not woken for events that match none of its subscriptions, so it may be
-// asleep without having read them.
+// catchUpLocked frees the room in a fleet's admission window (its limit on events in progress)
+// that is taken by events which every loop has matched against its subscriptions. If the window
+// is still at least half full, it wakes the loops that are behind: a loop is not woken for
+// events that match none of its subscriptions, so it may be asleep without having read them.
 func (s *Store) catchUpLocked(g *admissionWindow) {
 	if len(g.unmatched) == 0 {
 		return
@@ -231,10 +235,10 @@ func (s *Store) releaseHeld() {
 	}
 }
 
-// submitReleased passes a submission that has waited for its window to the backend. If it came
-// from a socket, the socket then handles its buffered input at once. Those further events need
-// not queue again while they fit into the extra room that the fleet's admission window has
-// reserved for this sender (see senderTurn).
+// submitReleased passes a submission to the backend after it has waited for room in its fleet's
+// admission window (its limit on events in progress). If it came from a socket, the socket then
+// handles its buffered input at once. Those further events need not queue while they fit into
+// the extra room that the window has reserved for this sender (see senderTurn).
 func (s *Store) submitReleased(h *heldSubmission) {
 	progress := s.backend.Submit(h.Submission)
 	h.Fleet.EndOpening(h.opened)
@@ -293,8 +297,9 @@ const (
 )
 
 // AheadBytes returns how many bytes of submitted but unstored events one socket may have
-// (R807). On a fast disk, and while the history stalls, that is MinAheadBytes. On a slow disk
-// it grows with the admission window, so that a single socket can fill its fleet's window.
+// (R807). It is the admission window (a fleet's limit on events in progress, which grows on a
+// slow disk) converted to bytes, kept between MinAheadBytes and maxAheadBytes. While the
+// history stalls, it is MinAheadBytes.
 func (s *Store) AheadBytes() int {
 	a := &s.admission
 	if a.stalled.Load() {

@@ -20,10 +20,10 @@ type Behind struct {
 	Lag        time.Duration // of the one that is furthest back
 }
 
-// Behind summarizes the readers on one loop that are catching up from a cursor. To tell
-// whether they gain on the log, it compares each sampled reader's lag with that reader's lag
-// in earlier calls. The sum of all lags would not do, because it also grows when more readers
-// reconnect. Loop only.
+// Behind summarizes the readers on one loop that are catching up from a cursor. To tell whether
+// they are getting closer to the newest event, it compares each sampled reader's lag with that
+// reader's lag in earlier calls. The sum of all lags would not do, because it also grows when
+// more readers reconnect. Loop only.
 func (s *Store) Behind(w *Worker) (b Behind) {
 	now := w.Loop().Now()
 	newest := s.timeOf(s.Head())

@@ -43,9 +43,10 @@ func (m *bottleneckMeter) noteCommit(c history.CommitReport, holds bool) {
 	m.work += c.Work - c.LogWork
 }
 
-// endSecond determines the bottleneck of the past second. If publishers had to wait although
-// the relay was mostly idle, the durable log is the limit: either commits have reached their
-// maximum size, or NATS syncs each batch of a commit separately.
+// endSecond determines what limited publishing in the past second. If fleets were waiting
+// during most commits, that is the CPU if the relay was busy, and otherwise the history's
+// storage: either commits have reached their maximum size, or NATS syncs each batch of a commit
+// separately. A stalled commit always counts against the storage.
 func (m *bottleneckMeter) endSecond(stalled bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -86,10 +86,12 @@ func (e *eventSearch) Event(r *history.Record) (more bool) {
 // Gap does nothing, because no reader gets what is missing.
 func (*eventSearch) Gap(history.Gap, history.Cursor) {}
 
-// beforeEvents is called before a fleet's events from one batch are applied. A node that was
-// disconnected from the cluster can receive a former owner's events late, and the marker of
-// their erasure only after them. If these events are that old, it disconnects the fleet's
-// readers first, because they belong to the new owner.
+// beforeEvents is called before a fleet's events from one batch, stored at millis, are applied.
+// A fleet's name can be erased and given to a new owner. A node that was disconnected from the
+// cluster can then receive the former owner's events late, ahead of the marker that erases
+// them. If these events predate an erasure that the access file lists and this node has not
+// applied, beforeEvents disconnects the fleet's clients, which belong to the new owner and must
+// not see them.
 func (k *sink) beforeEvents(f *hub.Fleet, millis int64) {
 	// During recovery there are no readers, and the checks for old data run once it is over.
 	if f.NoteStored(millis) && !k.s.Restoring() && k.s.hub.Auth.NoteData(f.Name, inEvents, time.UnixMilli(millis)) {
@@ -98,7 +100,8 @@ func (k *sink) beforeEvents(f *hub.Fleet, millis int64) {
 }
 
 // afterBucket runs after a sync with the cluster's key-value bucket. It looks for usage totals
-// of a fleet's former owner, which the bucket can still have after their events are gone.
+// that predate a fleet's erasure, so that they are not served to a new owner of the fleet's
+// name. The bucket can still have such totals after their events are gone.
 func (k *sink) afterBucket() {
 	h := k.s.hub
 	for name, erased := range h.Auth.ErasedNames() {

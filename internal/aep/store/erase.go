@@ -48,7 +48,7 @@ func (js journalStore) erase(name string) (string, error) {
 		return "", err
 	}
 	// Record the erasure in the cluster's key-value bucket before confirming it. If all nodes
-	// died now, the erasure marker could expire from the stream, while the fleet's usage
+	// died now, the erasure marker could expire from the NATS stream, while the fleet's usage
 	// totals would stay in the bucket.
 	ctx, cancel := context.WithTimeout(context.Background(), history.DefaultWait)
 	defer cancel()

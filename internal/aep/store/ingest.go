@@ -10,9 +10,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// Ingest appends a new entry of fleet f to the log and, if it is an ordinary event, atomically
-// to its session's buffer (R141 to R144). It returns false if the log has no room. The caller
-// must call Wake afterwards. Any goroutine.
+// Ingest appends a new entry of fleet f to the in-memory log and, if it is an ordinary event
+// (not, say, a heartbeat or a command), atomically to its session's buffer (R141 to R144). It
+// returns false if the log has no room. The caller must call Wake afterwards. Any goroutine.
 func (s *Store) Ingest(f *hub.Fleet, e *stream.Entry) bool {
 	return s.ingestKeyed(f, e, entry.DedupeKey(entry.EventOf(e)), f.CurrentStamp())
 }
@@ -81,8 +81,8 @@ func (s *Store) HasRoom() bool {
 // after ingest.
 func (s *Store) Wake() { s.waker.Wake() }
 
-// roomRetry is how often a waiting publisher polls for room in the log. Polling is only the
-// fallback: a loop that makes progress normally resumes publishers at once.
+// roomRetry is how often a waiting publisher polls for room in the in-memory log. Polling is
+// only the fallback: a loop that makes progress normally resumes publishers at once.
 const roomRetry = 50 * time.Millisecond
 
 // WhenRoom calls f on w's loop once the log has room. Loop only.
@@ -160,8 +160,8 @@ func (s *Store) Matched(below stream.Pos) bool {
 	return false
 }
 
-// AppendRows appends changes of the session list (entries that hold an entry.Row) to the log
-// for as long as it has room. It returns the entries that did not fit.
+// AppendRows appends changes of the session list (entries that hold an entry.Row) to the
+// in-memory log for as long as it has room. It returns the entries that did not fit.
 func (s *Store) AppendRows(list []*stream.Entry) []*stream.Entry {
 	s.applied.mu.Lock()
 	defer s.applied.mu.Unlock()

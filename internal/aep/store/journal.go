@@ -9,8 +9,8 @@ import (
 )
 
 // journalStore is the backend of a relay with a history. The journal appends events to the
-// durable log, and then passes what is stored to the sink, which inserts it into memory
-// (R803).
+// history (on disk or in NATS), and then passes what is stored to the sink, which inserts it
+// into memory (R803).
 type journalStore struct {
 	s *Store
 	j *history.Journal
@@ -67,9 +67,9 @@ func (js journalStore) Submit(sub Submission) Progress {
 		err = js.j.SubmitFrom(from, p.records, p.done)
 	}
 	if err != nil {
-		// The admission window has already counted these events. It must learn that they will
-		// never reach the log, or that much of the fleet's window would stay occupied for
-		// ever.
+		// The fleet's admission window (its limit on events in progress) has already counted
+		// these events. It must learn that they have failed, or they would take up room in it
+		// for ever.
 		js.s.settle(sub.charge)
 		js.s.releaseHeld()
 		p.err = err

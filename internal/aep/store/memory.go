@@ -35,8 +35,9 @@ func (m memoryStore) Delete(f *hub.Fleet, session string, done func(string, erro
 	return nil
 }
 
-// Submit ingests as many events as the log and the loop's time budget allow. It ingests the
-// remaining ones later, even if the publisher disconnects meanwhile (R71, R79).
+// Submit ingests as many events as the room in the in-memory log and the loop's time budget
+// allow. It ingests the remaining ones later, even if the publisher disconnects meanwhile (R71,
+// R79).
 func (m memoryStore) Submit(sub Submission) Progress {
 	n, full, err := m.ingestSome(sub.Worker.Loop(), &sub)
 	m.s.ingested.Add(int64(n))

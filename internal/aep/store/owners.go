@@ -11,8 +11,9 @@ import (
 const ownersPerTurn = 256
 
 // OwnersToLoad returns the sessions whose owners must be read from disk before the events can
-// be admitted. Admission needs each session's owner, but a summary that has left memory is
-// only in the checkpoint's catalog (R1716). The result is nearly always empty.
+// be admitted. The access checks need each session's owner, which is in the session's summary.
+// But a summary that has left memory is only in the catalog, the checkpoint's file of session
+// summaries (R1716). The result is nearly always empty.
 func OwnersToLoad(f *hub.Fleet, events ...*aep.Event) (names []string) {
 	if !f.HasOwners() {
 		return nil

@@ -25,9 +25,9 @@ const (
 	pagesBytes   = 64 << 20
 )
 
-// While a page has less than minPageBytes, further read jobs add to it before it is sent. That
-// goes on for at most pageWait, or for emptyPageWait while the page has no events and would
-// carry only a cursor.
+// While a page (the frames that a reader gets from the history at a time) has less than
+// minPageBytes, further read jobs add to it before it is sent. That goes on for at most
+// pageWait, or for emptyPageWait while the page has no events and would carry only a cursor.
 const (
 	pageWait      = 500 * time.Millisecond
 	emptyPageWait = 10 * time.Second
@@ -224,9 +224,10 @@ func (p *logPage) schedule(err error) {
 	}
 }
 
-// run is the background job that fills the page. If the page is still nearly empty afterwards,
-// run schedules another job at once. A round trip through the loop and the socket would cost
-// more than skipping many more blocks of events that do not match.
+// run is the background job that fills the page with a reader's next events from the history.
+// If the page is still nearly empty afterwards, and neither the reader's events nor the page's
+// time limit have run out, run schedules another job at once. A round trip through the loop and
+// the socket would cost more than skipping many more blocks of events that do not match.
 func (p *logPage) run(ctx context.Context) {
 	failed, goesOn := true, false // also after a panic
 	defer func() {

@@ -13,9 +13,9 @@ import (
 const maxSparePending = 1024
 
 // pendingSubmission is a submission that the journal has queued and not yet answered. Those
-// with a single event are reused through a free list, so that a socket's event needs no
-// allocation here. It belongs to the journal's goroutine from the submission until finish, and
-// to the loop before and after.
+// with a single event from a socket are reused through a free list, so that such an event needs
+// no allocation here. It belongs to the journal's goroutine from the submission until finish,
+// and to the loop before and after.
 type pendingSubmission struct {
 	// Set once.
 	worker *Worker

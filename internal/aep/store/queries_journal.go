@@ -43,9 +43,10 @@ func (js journalStore) StoredEvents(q StoredEvents) (uint64, error) {
 }
 
 // lookUp reads a session's events from the history, the newest batch first. Events can be
-// stored out of sequence, so it may stop early only after it has read an event whose sequence
-// is known to be higher than all that were stored before it, and the caller wants nothing
-// lower.
+// stored out of sequence, so an older batch may have a higher sequence number. lookUp therefore
+// stops early only after it has read an event whose sequence is known to be higher than all
+// that were stored before it, and q.Enough says that the caller wants nothing lower. rest is
+// then that event's batch, and otherwise 0.
 func (js journalStore) lookUp(q StoredEvents) (rest uint64, err error) {
 	x, ordered := q.Table.ExtentOf(q.Session)
 	if x.Forgotten >= max(js.j.First(), 1) {
@@ -77,8 +78,8 @@ func (js journalStore) lookUp(q StoredEvents) (rest uint64, err error) {
 }
 
 // inJobs calls step in background jobs of the history until it returns false, and waits for
-// that. Each job ends after one time slice, so that other reads get their turn. For barrier,
-// see job.
+// that. Each job ends after one time slice, so that other reads get their turn. If barrier is
+// set, it first waits until this node has applied every event that any node has acknowledged.
 func (js journalStore) inJobs(fleet string, barrier bool, step func(context.Context) (more bool, err error)) (err error) {
 	for more := true; more && err == nil; barrier = false {
 		done := make(chan error, 1)

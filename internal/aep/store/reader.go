@@ -136,9 +136,9 @@ func (r *Reader) placeAt(e *stream.Entry) history.Cursor {
 // Keeps implements fanout.Archive.
 func (*Reader) Keeps(e *stream.Entry) bool { return entry.IsStored(e) }
 
-// SendPlace sends the client its current cursor. A client with a narrow filter gets few
-// events, so without this its cursor would grow old and could expire from the log. r may be
-// nil.
+// SendPlace sends the client its current cursor. A client with a narrow filter gets few events,
+// so without this its cursor would grow old and could fall outside the history's retention. r
+// may be nil.
 func (r *Reader) SendPlace() {
 	if r == nil {
 		return

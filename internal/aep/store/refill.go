@@ -30,9 +30,10 @@ type refilling struct {
 	// forgotten has, for each fleet, the latest write to any session of which no event is
 	// restored.
 	forgotten map[*hub.Fleet]summary.Place
-	// evicted has the last event of each session that had been evicted from the buffers.
-	// Recovery restores only that one event of such a session. Under memory pressure, the
-	// buffers may keep these sessions and evict others.
+	// evicted has the last event of each session that the session buffers had evicted before
+	// the restart. Recovery restores only that one event of such a session, so the buffers must
+	// be told that its earlier events are missing, in case they keep it. Under memory pressure,
+	// they may keep these sessions and evict others.
 	evicted []refilled
 }
 
@@ -92,9 +93,10 @@ func (r *refilling) noteForgotten(f *hub.Fleet) {
 
 func (r *refilling) noteLoss() { r.found = append(r.found, refilled{}) }
 
-// wantsOf returns the read requests for a fleet's most recent sessions. It asks for one event
-// more than each buffer can keep, and for the last event of each evicted session. From those
-// extra events the buffers learn that older ones are missing, so that replays report a gap.
+// wantsOf returns the reads of the history that refill the buffers of a fleet's most recent
+// sessions at a start. It asks for one event more than each buffer can keep, and for the last
+// event of each evicted session. From those extra events the buffers learn that older ones are
+// missing, so that replays report a gap.
 func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 	var writes []summary.LastWrite
 	forgotten, _ := f.Summaries.Each(new(aep.Filter), false, func(w summary.LastWrite) { writes = append(writes, w) })
@@ -161,9 +163,10 @@ func (r *refilling) take(f *hub.Fleet, record *history.Record) int64 {
 	return int64(e.SizeBytes)
 }
 
-// rebuffer puts an event back into its session buffer and the log. Unlike Ingest, it leaves
-// the summaries and the OpenTelemetry ids alone, because the checkpoint already has the event.
-// It returns false if the log has no room.
+// rebuffer puts an event back into its session buffer and the in-memory log, during recovery.
+// Unlike Ingest, it leaves the session summaries and the ids of known OpenTelemetry records
+// alone, because the checkpoint's copies of them already include the event. It returns false if
+// the log has no room.
 func (s *Store) rebuffer(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
 	// Two nodes may have stored the same record of an OpenTelemetry export, each under its own
 	// sequence number. Keep only the first (R1229).

@@ -17,10 +17,12 @@ const maxReplayers = 1 << 14
 // replayerBytes estimates the memory of one reader, in a map that is half empty.
 const replayerBytes = 144
 
-// replayMemory is how long a replay is remembered after the first reconnect that it has
-// affected. The record is not dropped at once, because that connection may break too, or may
-// belong to another client that looks the same. It does expire, so that a client whose
-// connections never last for a whole replay makes progress in the end.
+// replayMemory is how long the relay remembers that a client was replaying several sessions one
+// after another, and so needs earlier events again if it resumes from the middle of that
+// replay. The time counts from the first such reconnect. The record is not dropped at once,
+// because that connection may break too, or may belong to another client that looks the same.
+// It does expire, so that a client whose connections never last for a whole replay makes
+// progress in the end.
 const replayMemory = 5 * time.Minute
 
 // Replayers remembers the SSE clients whose stream began by replaying several sessions, one
@@ -68,8 +70,9 @@ func (r *Replayers) Add(who Replayer, before stream.Pos) {
 	r.replays[who] = pastReplay{before: max(r.replays[who].before, before)}
 }
 
-// Covers reports whether the client may have got the entry at p from a session-by-session
-// replay, and so may lack earlier entries. p is 0 if the relay no longer has the entry.
+// Covers reports whether the client may have got the entry at log position p from a
+// session-by-session replay, and so may lack earlier entries. p is 0 if the relay no longer has
+// the entry, and the result is then false.
 func (r *Replayers) Covers(who Replayer, p stream.Pos, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -27,9 +27,9 @@ type AckPattern struct {
 	streak         uint8
 }
 
-// ShareCommits turns on group commit: routine events may wait briefly to share one commit
-// (R1910). delay is the default delivery delay of subscriptions. If that is too short to hide
-// the wait, group commit stays off. Call it before serving.
+// ShareCommits turns on group commit: events that are not urgent may wait briefly to share one
+// commit (R1910). delay is the default delivery delay of subscriptions. If that is too short to
+// hide the wait, group commit stays off. Call it before serving.
 func (s *Store) ShareCommits(delay time.Duration) { s.sharesCommits = !IsLowLatency(delay) }
 
 // SharesCommits reports whether any event may wait.

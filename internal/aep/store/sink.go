@@ -39,8 +39,8 @@ type applied struct {
 }
 
 // Reset implements history.Sink. It empties memory before recovery reads the history again. It
-// disconnects all clients first, and no new ones are accepted until Restored, or they would
-// receive the recovered events as live ones.
+// disconnects all clients first, and no new ones are accepted until Restored is called.
+// Otherwise they would receive the recovered events as live ones.
 func (k *sink) Reset(state history.State) {
 	k.s.restoring.Store(true)
 	k.s.hub.Auth.ForgetChecks()
@@ -84,8 +84,8 @@ func (k *sink) advance(place history.Cursor) {
 }
 
 // Dropped implements history.Sink. Retention has removed batches of these fleets before this
-// node read them (R1815). The clients that read those fleets are disconnected as after a
-// reset, and learn what they have missed when they resume.
+// node read them (R1815). The clients that read those fleets are disconnected with the reason
+// "history-reset", and learn what they have missed when they resume.
 func (k *sink) Dropped(end history.Cursor, fleets map[string]history.Drop) {
 	for fleet, drop := range fleets {
 		k.derived.Lose(derived.Trimmed(derived.TrimmedUnread, fleet, drop))
@@ -138,10 +138,10 @@ func (s *Store) endPeersOn(w *Worker, which PeerChoice) {
 
 // Apply implements history.Sink. With a history, every event reaches memory here, whether this
 // node has just committed it, another node has, or recovery is reading it at a start. Because
-// all three use one path, every node derives the same state from the same log.
+// all three use one path, every node derives the same state from the same history.
 //
-// The records are stored already, and their publishers may have been told so. So Apply
-// cannot refuse one: it waits for room, or notes a loss.
+// The records are stored already, and their publishers may have been told so. So Apply cannot
+// refuse one: it waits for room in the in-memory log, and records an unparsable event as lost.
 func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	// After a commit of this node, Committed wakes the loops once for all its fleets.
 	if !records[0].InCommit {
@@ -168,9 +168,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			// refused for ever. So a fleet counts only once it has a record or a client.
 			f.TakePlace()
 			if r.Parsed == nil && !k.s.restoring.Load() {
-				// The record comes from another node. It has not passed an admission window
-				// here, but it uses this node's loops, so admission must know that this fleet
-				// publishes too.
+				// The record comes from another node, so it has bypassed this node's flow
+				// control. But it uses this node's loops, so flow control must count this fleet
+				// among those that publish and share the loops' time.
 				k.s.admission.notePublisher(f)
 			}
 		}
@@ -200,8 +200,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 				k.beforeEvents(f, r.After.Time)
 			}
 			// Load the session's summary if it has left memory, together with that of its
-			// paired OpenTelemetry session. Otherwise the event would start a second summary,
-			// and usage that the paired session has reported would be counted again.
+			// paired session (the same agent run, as reported through OpenTelemetry or through
+			// AEP). Otherwise the event would start a second summary, and usage that the paired
+			// session has reported would be counted again.
 			k.derived.LoadPaired(f, ev)
 		}
 		e, key := f.Key.StoredEntry(ev, r)

@@ -15,24 +15,26 @@ const (
 	// sharedWork is how much processing time one fleet's admitted events may put in front of
 	// another fleet's question, if the disk adds no wait.
 	sharedWork = 2 * time.Millisecond
-	// aloneWork replaces sharedWork for a fleet that publishes alone. It can be larger,
-	// because only the fleet's own questions wait, and longer runs of events share more
-	// writes. 15 ms raised the highest rate a little, but made those questions up to three
-	// times as slow.
+	// aloneWork is how much processing time the admitted events of a fleet that publishes alone
+	// may put in front of an agent's question to a person. It can be larger than sharedWork,
+	// because only the fleet's own questions wait, and longer runs of events share more writes.
+	// 15 ms raised the highest rate a little, but made those questions up to three times as
+	// slow.
 	aloneWork = 10 * time.Millisecond
 )
 
 const (
-	// minWindow is the smallest admission window, in events. It keeps a fleet going however
-	// long its events take to process. Without a history, windows have this size, because no
-	// event waits for a disk.
+	// minWindow is the smallest admission window (a fleet's limit on events in progress). It
+	// keeps a fleet going however long its events take to process. Without a history, windows
+	// have this size, because no event waits for a disk.
 	minWindow = 64
 	// recentCommits is how many of the latest commits the estimate uses. Even at only 30
 	// commits a second, the window adapts to a change within a second.
 	recentCommits = 16
-	// The time of a small commit is mostly fixed overhead, and says little about a large one.
-	// So the estimate of the speed includes this made-up sample, which matters less the more
-	// real events have been measured.
+	// guessedEvents and guessedWork are a made-up sample that is added to the measured commits
+	// when the relay estimates how many events it processes in a second. The time of a small
+	// commit is mostly fixed overhead, and says little about a large one. The sample matters
+	// less the more real events have been measured.
 	guessedEvents = 256
 	guessedWork   = 8 * time.Millisecond
 )
@@ -112,8 +114,9 @@ func (z *sizing) noteLoops(waits bool) {
 	}
 }
 
-// noteCommit updates the window sizes from the report of a commit that has stored events. It
-// returns the report with the time spent waiting for the loops added to Work.
+// noteCommit updates the size of the admission windows (each fleet's limit on events in
+// progress) from the report of a commit that has stored events. It returns the report with the
+// time that fleets with a full window have waited for the event loops added to Work.
 func (z *sizing) noteCommit(c history.CommitReport) history.CommitReport {
 	z.mu.Lock()
 	defer z.mu.Unlock()
@@ -161,9 +164,10 @@ func (z *sizing) resizeLocked() {
 	z.wait.Store(int64(wait))
 }
 
-// slowestLocked returns the index of the slowest recent commit, which the estimate ignores as
-// an outlier, or -1 while there are too few commits. A single pause, for saving a checkpoint
-// or for the garbage collector, would otherwise halve the windows for many commits.
+// slowestLocked returns the index of the slowest recent commit, which the estimate of the
+// relay's speed ignores as an outlier, or -1 while there are too few commits. A single pause,
+// for saving a checkpoint or for the garbage collector, would otherwise halve the fleets'
+// limits on events in progress for many commits.
 func (z *sizing) slowestLocked() (slowest int) {
 	if len(z.recent) < recentCommits {
 		return -1

@@ -14,23 +14,27 @@ const (
 	// fleet gains nothing by sending fewer and larger events.
 	eventBytes = 4 << 10
 	// A sender is quiet while it has sent at most quietEvents in the current second. That
-	// covers a person who acts or an agent between two steps, but not a stream of events.
+	// covers a person who acts or an agent between two steps, but not a stream of events. A
+	// quiet sender's events may use a small reserve when its fleet is at its limit on events in
+	// progress.
 	quietEvents = 4
-	// Each of a window's two reserves has room for minReserve events, or for 1/minReserve of
-	// the window if that is more. Reserves are small because their events add to the backlog
-	// that the window bounds.
+	// An admission window (a fleet's limit on events in progress) has two reserves for when it
+	// is full: one for questions, commands and acknowledgements, and one for senders of few
+	// events. Each has room for minReserve events, or for 1/minReserve of the window if that is
+	// more. Reserves are small because their events add to the backlog that the window bounds.
 	minReserve = 16
-	// A sender that has waited gets 1/windowTurns of the window at once, for its next events
-	// too. If it had to queue again for each event, a busy relay would get slower just when it
-	// is behind.
+	// A sender that has waited for room in its fleet's admission window (its limit on events in
+	// progress) gets 1/windowTurns of the window at once, to cover its next events too. If it
+	// had to queue again for each event, a busy relay would get slower just when it is behind.
 	windowTurns = 64
 )
 
-// room names the part of an admission window that an event counts against: the main part or
-// one of two small reserves. The reserves let a few events pass a full window, so that a
-// question or a command to stop never waits behind its own fleet's backlog. With a single
-// reserve, many quiet senders could use it up and block the questions, or an agent that asks
-// in a loop could block a quiet sender's command.
+// room names the part of an admission window (a fleet's limit on events in progress) that an
+// event counts against: the main part or one of two small reserves. The reserves let a few
+// events pass a full window, so that an agent's question to a person or a command to stop never
+// waits behind its own fleet's backlog. With a single reserve, many quiet senders (those with
+// only a few events a second) could use it up and block the questions, or an agent that asks in
+// a loop could block a quiet sender's command.
 type room uint8
 
 const (
@@ -195,9 +199,10 @@ func (g *admissionWindow) releaseLocked(all bool) (released []*heldSubmission) {
 	return released
 }
 
-// endTurnLocked frees what is left of the room that the admission window had reserved for h's
-// sender when its wait ended. The part that the sender has used is charged to it in the fair
-// queue of waiting senders.
+// endTurnLocked ends the turn of h's sender: the extra room in the fleet's admission window
+// (its limit on events in progress) that the sender got when its wait ended. left is the unused
+// part, which is freed. The used part is charged to the sender in the fair queue of waiting
+// senders.
 func (g *admissionWindow) endTurnLocked(h *heldSubmission, left int) {
 	g.load[inWindow] -= left
 	from := g.senderLocked(h.Sender)

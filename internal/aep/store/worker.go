@@ -105,9 +105,9 @@ const resultsPerLook = 4
 
 // Drain implements loop.Drainer. It runs queued callbacks for one time budget, and leaves the
 // others to the loop's next turn. One commit can resume sockets with thousands of buffered
-// events, and a question must not wait until all of those are parsed. Drain ignores the turn's
-// deadline and starts a budget of its own, because under load the fan-out has already used up
-// the turn's.
+// events, and an agent's question to a person must not wait until all of those are parsed.
+// Drain ignores the turn's deadline and starts a budget of its own, because under load the
+// fan-out has already used up the turn's.
 func (w *Worker) Drain(time.Time) (more bool) {
 	r := &w.results
 	if len(r.taken) == 0 {
