@@ -38,7 +38,7 @@
 // waits for a subscription's delay; all others are routine. A droppable entry may be dropped
 // for a subscriber that has stopped reading. In the aep protocol, questions, commands, their
 // acknowledgements and events of severity error or above are urgent, and events of severity
-// info or below are droppable.
+// info or below are droppable, even if they are urgent.
 //
 // # A new subscriber
 //
@@ -112,7 +112,8 @@
 // # Replies and compression
 //
 // A connection's [Output] is a sequence of whole frames. Replies, urgent frames and the
-// closing frame go in between events, and replies keep their own order.
+// closing frame go in between events, and replies keep their own order. A reply overtakes the
+// events of a member that is behind; see [Member.Reply].
 //
 // Members with the same compression ([Coding]) form groups of their own. Their batch is
 // compressed once, in units that refer to nothing before them. A unit of one frame is cached

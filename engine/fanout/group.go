@@ -14,7 +14,7 @@ import (
 // and further ones form another group. Owned by the loop.
 type Group struct {
 	key     string
-	subs    []*Sub  // from the first member; only selector and form matter
+	subs    []*Sub  // from the first member; the others' are equal in all that appendGroupKey covers
 	track   bool    // positions are kept, for closing frames
 	trailer bool    // a subscription has a Cursor with a Trailer
 	delays  bool    // a subscription has a delay

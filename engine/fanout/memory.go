@@ -29,8 +29,10 @@ const (
 //
 // Invariants:
 //
-//   - What this loop has charged to an account is the sum of that account's charges and lists.
-//   - A list is in lists while at least one charge refers to it.
+//   - What this loop has charged to an account is the sum of its members' own charges, and of
+//     the charges for their lists of subscriptions. An account's members with equal
+//     subscriptions share one entry of lists.
+//   - An entry stays in lists while at least one member's charge refers to it.
 //   - A member that has ended has no charge (FANOUT-8).
 type memory struct {
 	charges map[*Member]*charge // nil until the first charge

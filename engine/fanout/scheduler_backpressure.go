@@ -127,8 +127,8 @@ type overflow struct {
 
 // mayOverflow reports whether the entry that is being matched may be added to a full batch for
 // sub without stopping the matching. That is safe only if its publisher is made to wait for the
-// batch's write. It is never allowed for a subscription to a state, or beyond maxOverflow
-// excess records.
+// batch's write. It is never allowed for a [Mirror] (a subscription to a snapshot and its
+// updates), or once the loop's batches together hold maxOverflow excess records.
 func (sc *scheduler) mayOverflow(sub *Sub, step *step) bool {
 	waits := step.noisy || step.publishersWait
 	return waits && !sub.mirrors && sc.overflow.records < maxOverflow

@@ -13,7 +13,8 @@ const (
 	// eventBytes is how many bytes of text count as one more event against a window, so that a
 	// fleet gains nothing by sending fewer and larger events.
 	eventBytes = 4 << 10
-	// A sender is quiet while it has sent at most quietEvents in the current second. That
+	// A sender is quiet while its events of the current second cost at most quietEvents. A large
+	// event costs several, and only those count that were sent while the window was busy. That
 	// covers a person who acts or an agent between two steps, but not a stream of events. A
 	// quiet sender's events may use a small reserve when its fleet is at its limit on events in
 	// progress.
