@@ -84,10 +84,3 @@ func returnOptions(cmd *cli.Command) fleetload.Return {
 	applyFlag(cmd, "limit", cmd.Duration, &o.Limit)
 	return o
 }
-
-// applyFlag overrides an option if its flag was given.
-func applyFlag[T any](cmd *cli.Command, name string, value func(string) T, option *T) {
-	if cmd.IsSet(name) {
-		*option = value(name)
-	}
-}

@@ -20,22 +20,8 @@ import (
 )
 
 const (
-	flagOut     = "out"
-	flagRelay   = "relay"
-	flagRivals  = "rivals"
-	flagOnly    = "only"
-	flagTargets = "targets"
-	flagRounds  = "rounds"
-	flagQuick   = "quick"
-	flagEnv     = "env"
-	flagRev     = "revision"
-
 	resultsFile  = "results.json"
 	markdownFile = "report.md"
-
-	// One thread reads all sockets, so our own GC pauses would count as server
-	// latency.
-	clientGCPercent = 400
 )
 
 const runHelp = `Runs each scenario against the relay and its rivals, using the same client. Each

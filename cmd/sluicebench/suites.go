@@ -9,9 +9,6 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/bench/aepwsload"
-	"github.com/sluice-relay/sluice/bench/chatload"
-	"github.com/sluice-relay/sluice/bench/otlpload"
 	"github.com/sluice-relay/sluice/bench/scenario"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
@@ -56,29 +53,6 @@ func (a *app) cursorsCommand() *cli.Command {
 		})
 }
 
-const otlpHelp = `Sends OpenTelemetry spans as fast as the relay takes them, in protobuf and in JSON:
-a coding agent's mix, of which most are dropped, and a framework's, of which none is.
-Measures records a second, the relay's CPU time for a record, and how long the loops
-take to answer meanwhile. The report is written to otlp.md in the --out directory.`
-
-func (a *app) otlpCommand() *cli.Command {
-	return a.suite("otlp", "measure the intake of OpenTelemetry", otlpHelp,
-		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
-			return sheetOptions(cmd, otlpload.Standard, otlpload.Quick).Run(ctx, launcher(cmd), out, a.stderr)
-		})
-}
-
-const chatHelp = `Streams 1,000 replies at once, each at 50 tokens a second, with and without joining.
-Measures the time to the first piece, the relay's CPU time, and the bytes that its
-history stores. The report is written to chat.md in the --out directory.`
-
-func (a *app) chatCommand() *cli.Command {
-	return a.suite("chat", "measure streamed replies", chatHelp,
-		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
-			return sheetOptions(cmd, chatload.Standard, chatload.Quick).Run(ctx, launcher(cmd), out, a.stderr)
-		})
-}
-
 const flagNATS = "nats"
 
 const historyHelp = `Compares ingest with and without SLUICE_HISTORY. With --nats, it also compares a
@@ -119,8 +93,6 @@ func (a *app) loopsCommand() *cli.Command {
 			return sheetOptions(cmd, scenario.StandardLoopCost, scenario.QuickLoopCost).Run(ctx, o, out, a.stderr)
 		})
 }
-
-const flagPeers = "peers"
 
 func peersFlag() cli.Flag {
 	return &cli.StringFlag{Name: flagPeers, Value: "bin/peers", Usage: "`DIR` with the peers and their settings"}
@@ -187,30 +159,4 @@ func (a *app) tokensCommand() *cli.Command {
 		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
 			return sheetOptions(cmd, scenario.StandardTokenHerd, scenario.QuickTokenHerd).Run(ctx, launcher(cmd), out, a.stderr)
 		})
-}
-
-const aepwsHelp = `Measures delivery to 1,000 and 10,000 aep-0.1 sessions and compares it with the
-same relay's AEP surface. Also measures acknowledged publishing with and without
-group commit, heartbeats for 10,000 idle sessions, and a replay of 100,000 events
-during live traffic. The relay runs in a separate process. The report is written
-to aepws.md in the --out directory.`
-
-func (a *app) aepwsCommand() *cli.Command {
-	return a.suite("aepws", "measure the aep-0.1 WebSocket binding", aepwsHelp, a.runAEPWS)
-}
-
-func (a *app) runAEPWS(ctx context.Context, cmd *cli.Command, out io.Writer) error {
-	p := aepwsload.Program{Relay: launcher(cmd)}
-	return aepwsload.Run(ctx, p, sheetOptions(cmd, aepwsload.Standard, aepwsload.Quick), out, a.stderr)
-}
-
-func (a *app) aheadCommand() *cli.Command {
-	return &cli.Command{
-		Name:  "ahead",
-		Usage: "publish 256 MiB faster than the disk, half-close, and check every answer",
-		Flags: []cli.Flag{relayFlag(), envFlag()},
-		Action: interruptible(func(ctx context.Context, cmd *cli.Command) error {
-			return aepwsload.Ahead(ctx, aepwsload.Program{Relay: launcher(cmd)}, 1<<19, a.stdout)
-		}),
-	}
 }
