@@ -114,10 +114,10 @@ func (centrifugoHistory) frame(dst, message []byte) []byte {
 func (centrifugoHistory) ack() string { return lastCommand.success() }
 
 // prepare has nothing to do: the history is in the configuration.
-func (centrifugoHistory) prepare(context.Context, scenario.Server, Shape) error { return nil }
+func (centrifugoHistory) prepare(context.Context, asker, Shape) error { return nil }
 
 // verify reads the last event back from the history of its session.
-func (centrifugoHistory) verify(ctx context.Context, at scenario.Server, shape Shape, _ string, events int) error {
+func (centrifugoHistory) verify(ctx context.Context, at asker, shape Shape, _ string, events int) error {
 	last := events - 1
 	cue, _, _ := shape.cue(last, 0)
 	channel := name('s', int(cue.Source))

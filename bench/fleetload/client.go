@@ -136,7 +136,7 @@ func (s share) member(r role) load.Member {
 // memberWith returns a connection with its handshake.
 func (s share) memberWith(r role, token string) load.Member {
 	m := s.Shape.member(r, s.Form.isDeployed())
-	s.Form.server(s.Server).dialect.greet(&m, r, token)
+	s.Form.contestant(s.Server).dialect.greet(&m, r, token)
 	if s.Noisy && r.team == noisyTeam {
 		m.Categories = 0
 	}
@@ -171,7 +171,7 @@ func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) 
 		script.Events[i], _, _ = e.draw(o.First + i)
 	}
 	var text, message []byte
-	d := s.Form.server(s.Server).dialect
+	d := s.Form.contestant(s.Server).dialect
 	k, keeps := d.(keeper)
 	frame := scenario.AppendMessage[[]byte]
 	if keeps {

@@ -52,7 +52,7 @@ func (r *Results) standings() (all []Standing) {
 			if len(standing.Events) == 0 {
 				continue
 			}
-			standing.History = f.server(s.name).history
+			standing.History = f.contestant(s.name).history
 			standing.Ratios = r.rateRatios(f, sluiceDelay, s.name)
 			standing.UndelayedRatios = r.rateRatios(f, sluiceNoDelay, s.name)
 			all = append(all, standing)
@@ -86,8 +86,8 @@ func (r *Results) loadTitle(f Form) (name, size string) {
 	return "Teams", fmt.Sprintf("%s agents and %s consumers", report.Rounded(float64(r.Shape.Agents)), report.Rounded(float64(r.Shape.consumers())))
 }
 
-func (r *Results) hasStanding(server string) bool {
-	return slices.ContainsFunc(r.Comparison, func(s Standing) bool { return s.Server == server })
+func (r *Results) hasStanding(contestant string) bool {
+	return slices.ContainsFunc(r.Comparison, func(s Standing) bool { return s.Server == contestant })
 }
 
 // writeComparison writes the highest rates, if the run has searched for any.
@@ -131,7 +131,7 @@ func (r *Results) comparisonPlot() report.RangePlot {
 		events := spread(s.Events).median()
 		panel := &plot.Panels[len(plot.Panels)-1]
 		panel.Bars = append(panel.Bars, report.RangeBar{
-			Name: s.Title, Note: "history: " + s.History, Color: s.Form.server(s.Server).color, Hollow: s.Server == bunDelay,
+			Name: s.Title, Note: "history: " + s.History, Color: s.Form.contestant(s.Server).color, Hollow: s.Server == bunDelay,
 			Value: events, Low: slices.Min(s.Events), High: slices.Max(s.Events),
 			Label: report.Rounded(events) + " events/s", Detail: report.Rounded(spread(s.Deliveries).median()) + " deliveries/s",
 		})

@@ -12,9 +12,9 @@ import (
 
 func TestTheReportLeadsWithNATSAndCentrifugo(t *testing.T) {
 	r := Results{Shape: shapeOf(StandardConsumers), Streams: streamsOf(StandardConsumers), Step: 2 * time.Second}
-	add := func(f Form, server string, highest ...float64) {
+	add := func(f Form, contestant string, highest ...float64) {
 		for i, rate := range highest {
-			c := &Curve{Server: server, Form: f, Round: i + 1}
+			c := &Curve{Server: contestant, Form: f, Round: i + 1}
 			if rate > 0 {
 				c.add(Point{Rate: rate, Deliveries: int64(rate) * 2 * 10})
 			}
@@ -74,7 +74,7 @@ func TestTheReportLeadsWithNATSAndCentrifugo(t *testing.T) {
 }
 
 func TestAFixedRateBeyondTheSearchIsNotTried(t *testing.T) {
-	s := stage{server: Deployed.server(natsName), form: Deployed}
+	s := stage{contestant: Deployed.contestant(natsName), form: Deployed}
 	likely, doubtful := s.fixedRates()
 	if !slices.Equal(likely, []float64{quietRate}) || !slices.Equal(doubtful, []float64{commonRate}) {
 		t.Errorf("likely %v, doubtful %v", likely, doubtful)

@@ -76,7 +76,7 @@ func (f Form) fixedRates() []float64 {
 }
 
 // servers returns the contestants, in the order of the report.
-func (f Form) servers() []server {
+func (f Form) servers() []contestant {
 	switch f {
 	case Deployed:
 		return deployedServers
@@ -87,24 +87,24 @@ func (f Form) servers() []server {
 }
 
 // server returns one of the contestants.
-func (f Form) server(name string) *server {
+func (f Form) contestant(name string) *contestant {
 	all := f.servers()
-	return &all[slices.IndexFunc(all, func(s server) bool { return s.name == name })]
+	return &all[slices.IndexFunc(all, func(s contestant) bool { return s.name == name })]
 }
 
 // environment returns a server's variables. For one with a history, it makes s.dir,
 // and for one with signed tokens s.signingKey.
 func (s *stage) environment(shape Shape) (env []string, err error) {
 	o := s.options
-	_, keeps := s.server.dialect.(keeper)
+	_, keeps := s.contestant.dialect.(keeper)
 	switch {
 	case keeps:
 		s.dir, err = os.MkdirTemp("", "sluicebench")
-		return append([]string{"BENCH_DATA=" + strconv.Quote(s.dir)}, s.server.env...), err // NATS parses the value
-	case !s.server.isRelay() && s.form == Deployed:
-		return slices.Concat(s.server.env, []string{"BENCH_FLEETS=1"}), nil
-	case !s.server.isRelay():
-		return s.server.env, nil
+		return append([]string{"BENCH_DATA=" + strconv.Quote(s.dir)}, s.contestant.env...), err // NATS parses the value
+	case !s.contestant.isRelay() && s.form == Deployed:
+		return slices.Concat(s.contestant.env, []string{"BENCH_FLEETS=1"}), nil
+	case !s.contestant.isRelay():
+		return s.contestant.env, nil
 	case !s.form.isDeployed():
 		// A loop on a client's core would starve the client, whose lag counts as the relay's.
 		loops := fmt.Sprint("SLUICE_LOOPS=", max(runtime.NumCPU()-o.Clients, 1))
@@ -125,11 +125,11 @@ func (s *stage) environment(shape Shape) (env []string, err error) {
 		fmt.Sprintf("SLUICE_HISTORY=%dMiB", history>>20),
 		"AEP_MAX_SESSIONS=500", // the default, which scenario.Launch overrides
 	}
-	if s.server.delayed {
+	if s.contestant.delayed {
 		env = append(env, fmt.Sprint("SLUICE_DELAY=", s.form.delay()))
 	}
 	var issuerTable []byte
-	if s.server.signsTokens {
+	if s.contestant.signsTokens {
 		s.signingKey, issuerTable, err = newIssuerKey(access)
 		if err != nil {
 			return nil, err

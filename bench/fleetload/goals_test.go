@@ -9,9 +9,9 @@ import (
 func TestGoalsCompareWithTheBetterBunOfEachRound(t *testing.T) {
 	r := Results{Shape: shapeOf(StandardConsumers)}
 	r.Machine.Cores = 2
-	add := func(server string, cores, bytes float64, highest ...float64) {
+	add := func(contestant string, cores, bytes float64, highest ...float64) {
 		for i, rate := range highest {
-			c := &Curve{Server: server, Form: Deployed, Round: i + 1, Fixed: []Point{{Rate: commonRate, ServerCores: cores, BytesPerSecond: bytes}}}
+			c := &Curve{Server: contestant, Form: Deployed, Round: i + 1, Fixed: []Point{{Rate: commonRate, ServerCores: cores, BytesPerSecond: bytes}}}
 			c.add(Point{Rate: rate})
 			c.add(Point{Rate: rate + 1, Missing: 1})
 			r.Curves = append(r.Curves, c)

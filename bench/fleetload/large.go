@@ -40,11 +40,11 @@ func (l limits) mostConsumers(bound, clients int) int {
 }
 
 // measure runs the step on each server until the context ends. It returns the relay's failure.
-func (l *Large) measure(ctx context.Context, o Options, servers []*server) (failed error) {
+func (l *Large) measure(ctx context.Context, o Options, servers []*contestant) (failed error) {
 	o.Consumers = readLimits().mostConsumers(o.Large, o.Clients)
 	l.Shape = shapeOf(o.Consumers)
 	for _, contestant := range servers {
-		s := &stage{options: &o, server: contestant, form: Deployed, large: true}
+		s := &stage{options: &o, contestant: contestant, form: Deployed, large: true}
 		c := &Curve{Server: contestant.name, Form: Deployed, Round: 1}
 		err := s.fixed(ctx, c, o.longStep(), []float64{o.usualRate()})
 		s.close()
@@ -68,7 +68,7 @@ func (l *Large) write(p *page) {
 	var rows []fixedRow
 	for _, c := range l.Curves {
 		if len(c.Fixed) > 0 {
-			rows = append(rows, fixedRow{server: Deployed.server(c.Server), rate: c.Fixed[0].Rate, at: c.Fixed})
+			rows = append(rows, fixedRow{contestant: Deployed.contestant(c.Server), rate: c.Fixed[0].Rate, at: c.Fixed})
 		}
 	}
 	writeFixed(p, rows)

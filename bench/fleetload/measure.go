@@ -41,7 +41,7 @@ func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
 	if err := s.fixed(ctx, c, o.fixedStep(), c.withinReach(doubtful)); err != nil {
 		return err
 	}
-	if s.server.isVariant {
+	if s.contestant.isVariant {
 		return nil
 	}
 	highest, _ := lastAt(c.Points, c.Highest)
@@ -51,7 +51,7 @@ func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
 // fixedRates splits the form's fixed rates after the one at which the search begins.
 func (s *stage) fixedRates() (likely, doubtful []float64) {
 	for _, rate := range s.form.fixedRates() {
-		if rate <= s.server.firstRate {
+		if rate <= s.contestant.firstRate {
 			likely = append(likely, rate)
 		} else {
 			doubtful = append(doubtful, rate)
@@ -88,7 +88,7 @@ func (s *stage) fixed(ctx context.Context, c *Curve, length time.Duration, rates
 // search finds the highest sustained rate.
 func (s *stage) search(ctx context.Context, c, earlier *Curve) error {
 	o := s.options
-	from, began := origin{s.server.firstRate, 2}, time.Now()
+	from, began := origin{s.contestant.firstRate, 2}, time.Now()
 	if earlier != nil && earlier.Highest > 0 {
 		from = origin{earlier.Highest, precision * precision}
 	}
@@ -122,7 +122,7 @@ func (s *stage) overload(ctx context.Context, c *Curve, highest Point) error {
 func (s *stage) try(ctx context.Context, c *Curve, of offer, searching bool) (Point, error) {
 	p, err := c.undisturbed(searching, func() (Point, error) { return s.step(ctx, of) })
 	if errors.Is(err, scenario.ErrUnavailable) {
-		err = fmt.Errorf("%s is not installed", s.server.title)
+		err = fmt.Errorf("%s is not installed", s.contestant.title)
 	}
 	return p, err
 }
@@ -134,7 +134,7 @@ func (s *stage) planned(round int) time.Duration {
 	o := s.options
 	likely, _ := s.fixedRates()
 	sum := o.warmUpLength() + time.Duration(len(likely))*o.fixedStep() + o.budget(round)
-	if s.form.isDeployed() && !s.server.isVariant {
+	if s.form.isDeployed() && !s.contestant.isVariant {
 		sum += time.Duration(overloadFactor * float64(o.longStep()))
 	}
 	return sum

@@ -87,7 +87,7 @@ func (jetStream) frame(dst, message []byte) []byte { return scenario.AppendBinar
 // ack is how a success begins. A refusal begins with its error.
 func (jetStream) ack() string { return `{"stream":` }
 
-func (jetStream) prepare(ctx context.Context, at scenario.Server, shape Shape) error {
+func (jetStream) prepare(ctx context.Context, at asker, shape Shape) error {
 	const config = `{"name":"%[1]s","subjects":["%[2]s%[1]s.>"],"storage":"file","persist_mode":"async","max_bytes":%[3]d,` +
 		`"republish":{"src":"%[2]s%[1]s.>","dest":"%[1]s.>"}}`
 	for i := range shape.Teams {
@@ -101,7 +101,7 @@ func (jetStream) prepare(ctx context.Context, at scenario.Server, shape Shape) e
 }
 
 // verify counts the streams' messages, and the events in their files.
-func (jetStream) verify(ctx context.Context, at scenario.Server, shape Shape, dir string, events int) error {
+func (jetStream) verify(ctx context.Context, at asker, shape Shape, dir string, events int) error {
 	stored := 0
 	for i := range shape.Teams {
 		messages, err := askJetStream(ctx, at, "STREAM.INFO."+name('t', i), "")
@@ -137,7 +137,7 @@ func blockBytes(dir string) (size int64, err error) {
 }
 
 // askJetStream makes a request about a stream, and returns its number of messages.
-func askJetStream(ctx context.Context, at scenario.Server, operation, body string) (messages int, err error) {
+func askJetStream(ctx context.Context, at asker, operation, body string) (messages int, err error) {
 	request := appendPayload([]byte(natsConnect+"SUB answer 1\r\nPUB $JS.API."+operation+" answer"), []byte(body))
 	var reply struct {
 		Error *struct{ Description string }

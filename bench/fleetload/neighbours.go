@@ -181,7 +181,7 @@ func (s *stage) read(length time.Duration) error {
 // deploy calls use with a new relay in the deployed form. The fleets are connected
 // to it, and have published nothing.
 func deploy(ctx context.Context, o *Options, a act, use func(*stage, *noise) error) error {
-	s := &stage{options: o, server: serverNamed(sluiceDelay), form: Deployed, act: a.name}
+	s := &stage{options: o, contestant: serverNamed(sluiceDelay), form: Deployed, act: a.name}
 	defer s.close()
 	err := s.connect(ctx)
 	if err != nil {

@@ -57,7 +57,7 @@ func TestOverloadCountsTheRoundsThatMetEachGoal(t *testing.T) {
 }
 
 func TestNoOverloadWithoutASustainedRate(t *testing.T) {
-	s := &stage{options: &Standard, server: Streams.server(sluiceDelay), form: Streams}
+	s := &stage{options: &Standard, contestant: Streams.contestant(sluiceDelay), form: Streams}
 	var c Curve
 	err := s.overload(t.Context(), &c, Point{})
 	if err != nil || c.Overload != nil {

@@ -75,9 +75,9 @@ func (o Return) WithRounds(n int) Return {
 
 // Validate returns an ErrOptions that names what is wrong, or nil.
 func (o Return) Validate() error {
-	for _, server := range o.Servers {
-		if newResumer(server) == nil {
-			return fmt.Errorf("%w: the server %q is not one of %s, %s", ErrOptions, server, clusterName, strings.Join(StandardReturn.Servers, ", "))
+	for _, contestant := range o.Servers {
+		if newResumer(contestant) == nil {
+			return fmt.Errorf("%w: the server %q is not one of %s, %s", ErrOptions, contestant, clusterName, strings.Join(StandardReturn.Servers, ", "))
 		}
 	}
 	for _, c := range o.Cases {
@@ -111,15 +111,15 @@ func (o Return) Run(ctx context.Context, out, progress io.Writer) error {
 	var failed error
 	for round := range o.Rounds {
 		for i := 0; i < len(o.Servers) && ctx.Err() == nil; i++ {
-			server := o.Servers[(round+i)%len(o.Servers)]
-			trial := &trial{options: &o, name: server, server: newResumer(server), sheet: sheet}
+			contestant := o.Servers[(round+i)%len(o.Servers)]
+			trial := &trial{options: &o, name: contestant, contestant: newResumer(contestant), sheet: sheet}
 			err := trial.run(ctx)
 			if err == nil {
 				continue
 			}
-			sheet.note(server, err.Error())
+			sheet.note(contestant, err.Error())
 			if trial.isRelay() {
-				failed = errors.Join(failed, fmt.Errorf("%s: %w", server, err))
+				failed = errors.Join(failed, fmt.Errorf("%s: %w", contestant, err))
 			}
 		}
 	}

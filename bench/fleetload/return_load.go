@@ -39,7 +39,7 @@ type absence struct {
 // returnLoad is the publisher and the readers of a Return.
 type returnLoad struct {
 	// Immutable after construction.
-	server          resumer
+	contestant      resumer
 	at              *deployment
 	shape           Shape
 	rate            float64
@@ -57,10 +57,10 @@ type returnLoad struct {
 	running   sync.WaitGroup
 }
 
-func newReturnLoad(o *Return, server resumer, at *deployment) (*returnLoad, error) {
+func newReturnLoad(o *Return, contestant resumer, at *deployment) (*returnLoad, error) {
 	shape := shapeOf(o.Readers)
 	l := &returnLoad{
-		server: server, at: at, shape: shape, rate: o.Rate,
+		contestant: contestant, at: at, shape: shape, rate: o.Rate,
 		sessions: make([]topicLog, shape.Agents), teams: make([]topicLog, shape.Teams), questions: new(topicLog),
 	}
 	for i := range o.Readers {
@@ -84,7 +84,7 @@ func (l *returnLoad) sessionOf(agent int) role {
 }
 
 func (l *returnLoad) newReader(user string, follows role, expected *topicLog) (*reader, error) {
-	token, err := l.server.token(user, follows)
+	token, err := l.contestant.token(user, follows)
 	return &reader{user: user, token: token, role: follows, expected: expected}, err
 }
 
@@ -108,7 +108,7 @@ func (l *returnLoad) publish(ctx context.Context, source *events) {
 			batch = append(batch, l.draw(source, next))
 		}
 		for len(batch) > 0 && ctx.Err() == nil {
-			err := l.server.publish(ctx, l.at.last(), batch)
+			err := l.contestant.publish(ctx, l.at.last(), batch)
 			if err == nil {
 				l.published.Store(int64(next))
 				break
@@ -160,7 +160,7 @@ func (l *returnLoad) probe(ctx context.Context, r *reader) {
 func (l *returnLoad) attempt(ctx context.Context, node int, r *reader) bool {
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	err := l.server.follow(ctx, l.at.nodes[node], r)
+	err := l.contestant.follow(ctx, l.at.nodes[node], r)
 	subscribed := r.setOpen(false)
 	if !subscribed && ctx.Err() == nil {
 		l.lastError.Store(&err)

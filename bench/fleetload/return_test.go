@@ -18,11 +18,11 @@ import (
 )
 
 // quickReturn returns the report of a small run with teams.
-func quickReturn(t *testing.T, peers, server string, cases []string) (string, error) {
+func quickReturn(t *testing.T, peers, contestant string, cases []string) (string, error) {
 	t.Helper()
 	o := QuickReturn
 	o.Relay, o.Peers = quickOptions(t, peers).Relay, peers
-	o.Servers, o.Cases = []string{server}, cases
+	o.Servers, o.Cases = []string{contestant}, cases
 	o.Teams = true
 	o.Rate = 200
 	var out strings.Builder
@@ -31,25 +31,25 @@ func quickReturn(t *testing.T, peers, server string, cases []string) (string, er
 }
 
 func TestReadersReturnToEachServer(t *testing.T) {
-	for server, cases := range map[string][]string{
+	for contestant, cases := range map[string][]string{
 		"sluice":       {caseAway, caseStragglers, caseRestart},
 		clusterName:    {caseRestart, caseMove},
 		natsName:       {caseAway, caseRestart},
 		centrifugoName: {caseAway},
 		redisName:      {caseRestart},
 	} {
-		t.Run(server, func(t *testing.T) {
+		t.Run(contestant, func(t *testing.T) {
 			t.Parallel()
 			peers := ""
-			if server != "sluice" {
+			if contestant != "sluice" {
 				peers = installedPeers(t, strings.NewReplacer())
 			}
-			if _, err := exec.LookPath("redis-server"); err != nil && server == redisName {
+			if _, err := exec.LookPath("redis-server"); err != nil && contestant == redisName {
 				t.Skip(err)
 			}
-			text, err := quickReturn(t, peers, server, cases)
+			text, err := quickReturn(t, peers, contestant, cases)
 			hasNote := strings.Contains(text, "\n- ")
-			if err != nil || hasNote || strings.Count(text, "| "+server+" |") != 1+len(cases) {
+			if err != nil || hasNote || strings.Count(text, "| "+contestant+" |") != 1+len(cases) {
 				t.Errorf("%v\n%s", err, text)
 			}
 		})
@@ -68,7 +68,7 @@ func TestAReturnFailsIfEventsAreMissing(t *testing.T) {
 	t.Parallel()
 	o := QuickReturn
 	o.Relay = quickOptions(t, "").Relay
-	lossy := trial{options: &o, server: forgetful{new(cursorRelay)}, sheet: new(returnSheet)}
+	lossy := trial{options: &o, contestant: forgetful{new(cursorRelay)}, sheet: new(returnSheet)}
 	lossy.sheet.log.Progress = io.Discard
 	if err := lossy.run(t.Context()); err == nil || !strings.Contains(err.Error(), "deliveries are missing") {
 		t.Error(err)

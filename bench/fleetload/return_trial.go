@@ -19,10 +19,10 @@ const (
 
 // trial is one server in one round of a Return. It belongs to one goroutine.
 type trial struct {
-	options *Return
-	name    string
-	server  resumer
-	sheet   *returnSheet
+	options    *Return
+	name       string
+	contestant resumer
+	sheet      *returnSheet
 
 	at      *deployment
 	load    *returnLoad
@@ -37,7 +37,7 @@ type trial struct {
 }
 
 func (t *trial) isRelay() bool {
-	_, ok := t.server.(*cursorRelay)
+	_, ok := t.contestant.(*cursorRelay)
 	return ok
 }
 
@@ -48,10 +48,10 @@ func (t *trial) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer t.at.close()
-	if err := t.server.start(ctx, t.options, t.at); err != nil {
+	if err := t.contestant.start(ctx, t.options, t.at); err != nil {
 		return err
 	}
-	if t.load, err = newReturnLoad(t.options, t.server, t.at); err != nil {
+	if t.load, err = newReturnLoad(t.options, t.contestant, t.at); err != nil {
 		return err
 	}
 	defer func() {

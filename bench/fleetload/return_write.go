@@ -58,17 +58,17 @@ type returnSheet struct {
 	notes  []string
 }
 
-func (s *returnSheet) add(server, c string, f returnFigures) {
+func (s *returnSheet) add(contestant, c string, f returnFigures) {
 	if s.rounds == nil {
 		s.rounds = map[report.Key][]returnFigures{}
 	}
-	key := report.Key{Scenario: c, Target: server}
+	key := report.Key{Scenario: c, Target: contestant}
 	s.rounds[key] = append(s.rounds[key], f)
-	s.log.Logf("%s, %s: all current after %.1f s, %.1f s of CPU", server, c, f[currentAfter], f[serverCPU])
+	s.log.Logf("%s, %s: all current after %.1f s, %.1f s of CPU", contestant, c, f[currentAfter], f[serverCPU])
 }
 
-func (s *returnSheet) note(server, text string) {
-	line := server + ": " + strings.Join(strings.Fields(text), " ")
+func (s *returnSheet) note(contestant, text string) {
+	line := contestant + ": " + strings.Join(strings.Fields(text), " ")
 	s.log.Logf("%s", line)
 	if !slices.Contains(s.notes, line) {
 		s.notes = append(s.notes, line)
@@ -92,12 +92,12 @@ func (s *returnSheet) write(out io.Writer, o *Return) error {
 	}
 	text = fmt.Appendf(text, "\n|---|---|%s\n", strings.Repeat("--:|", len(returnMeasures)))
 	for _, c := range append([]string{"connect"}, returnCases...) {
-		for _, server := range o.Servers {
-			rounds := s.rounds[report.Key{Scenario: c, Target: server}]
+		for _, contestant := range o.Servers {
+			rounds := s.rounds[report.Key{Scenario: c, Target: contestant}]
 			if len(rounds) == 0 {
 				continue
 			}
-			text = fmt.Appendf(text, "| %s | %s |", c, server)
+			text = fmt.Appendf(text, "| %s | %s |", c, contestant)
 			for _, m := range returnMeasures {
 				text = fmt.Appendf(text, " %s |", m.cell(rounds))
 			}

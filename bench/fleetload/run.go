@@ -115,8 +115,8 @@ func (o *Options) floodStep() time.Duration { return 3 * o.Step }
 
 // parts is what a run measures.
 type parts struct {
-	stages []*stage  // in each round
-	large  []*server // once
+	stages []*stage      // in each round
+	large  []*contestant // once
 	flood  bool
 }
 
@@ -183,7 +183,7 @@ func Run(ctx context.Context, o Options) (*Results, error) {
 func (r *Results) addRounds(ctx context.Context, stages []*stage, rounds int) (failed error) {
 	for round := 1; round <= rounds; round++ {
 		for _, s := range stages {
-			c := &Curve{Server: s.server.name, Form: s.form, Round: round}
+			c := &Curve{Server: s.contestant.name, Form: s.form, Round: round}
 			err := s.measure(ctx, c, r.curve(c.Server, c.Form))
 			if ctx.Err() != nil {
 				return failed
@@ -203,7 +203,7 @@ func (s *stage) note(c *Curve, err error) error {
 	}
 	c.Note = err.Error()
 	s.options.logf("%-21s %v", s.label(), err)
-	if !s.server.isRelay() {
+	if !s.contestant.isRelay() {
 		return nil
 	}
 	return fmt.Errorf("%w: %s: %w", ErrRelay, s.label(), err)
@@ -251,20 +251,20 @@ func (o *Options) plan() (selected parts, err error) {
 		return wanted
 	}
 	for _, form := range forms {
-		for _, contestant := range form.servers() {
-			s := &stage{options: o, server: &contestant, form: form}
-			names := []string{s.label(), s.server.name, string(form)}
-			if s.server.isVariant {
+		for _, each := range form.servers() {
+			s := &stage{options: o, contestant: &each, form: form}
+			names := []string{s.label(), s.contestant.name, string(form)}
+			if s.contestant.isVariant {
 				names = append(names, variantsLabel)
 			}
-			if wants(form.isDeployed() && !s.server.onRequest, names...) {
+			if wants(form.isDeployed() && !s.contestant.onRequest, names...) {
 				selected.stages = append(selected.stages, s)
 			}
 		}
 	}
 	for _, name := range largeServers {
 		if wants(true, name+"-"+largeLabel, largeLabel) {
-			selected.large = append(selected.large, Deployed.server(name))
+			selected.large = append(selected.large, Deployed.contestant(name))
 		}
 	}
 	selected.flood = wants(false, floodLabel)
@@ -284,8 +284,8 @@ func (o *Options) plan() (selected parts, err error) {
 }
 
 // curve returns a server's round with the median highest rate, nil if none ran.
-func (r *Results) curve(server string, f Form) *Curve {
-	rounds := r.rounds(server, f)
+func (r *Results) curve(contestant string, f Form) *Curve {
+	rounds := r.rounds(contestant, f)
 	if len(rounds) == 0 {
 		return nil
 	}
@@ -294,8 +294,8 @@ func (r *Results) curve(server string, f Form) *Curve {
 }
 
 // rounds returns a server's curves that have a step.
-func (r *Results) rounds(server string, f Form) []*Curve {
+func (r *Results) rounds(contestant string, f Form) []*Curve {
 	return slices.DeleteFunc(slices.Clone(r.Curves), func(c *Curve) bool {
-		return c.Server != server || c.Form != f || len(c.Fixed)+len(c.Points) == 0
+		return c.Server != contestant || c.Form != f || len(c.Fixed)+len(c.Points) == 0
 	})
 }

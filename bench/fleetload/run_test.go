@@ -56,7 +56,7 @@ func TestQuickRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range r.Curves {
-		if !c.Form.server(c.Server).isRelay() {
+		if !c.Form.contestant(c.Server).isRelay() {
 			if !strings.Contains(c.Note, "is not installed") {
 				t.Errorf("a missing peer: %+v", c)
 			}

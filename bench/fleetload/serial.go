@@ -96,13 +96,13 @@ func (m Serial) shape() Shape {
 // record starts a relay in memory, and profiles it under the load.
 func (m Serial) record(ctx context.Context, o Options, dir string) (p profiles, err error) {
 	shape := m.shape()
-	s := &stage{options: &o, server: serverNamed(sluiceDelay), form: Plain}
+	s := &stage{options: &o, contestant: serverNamed(sluiceDelay), form: Plain}
 	defer s.close()
 	env := append([]string{"SLUICE_DATA=" + dir, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)}, o.Env...)
-	if s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay}, s.server.program, false, env...); err != nil {
+	if s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay}, s.contestant.program, false, env...); err != nil {
 		return p, err
 	}
-	if err := s.startClient(ctx, share{Server: s.server.name, Form: s.form, Addr: s.process.Addr, Shape: shape, Of: 1}); err != nil {
+	if err := s.startClient(ctx, share{Server: s.contestant.name, Form: s.form, Addr: s.process.Addr, Shape: shape, Of: 1}); err != nil {
 		return p, err
 	}
 	if _, err := s.collect(); err != nil {

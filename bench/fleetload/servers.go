@@ -17,7 +17,7 @@ const delay = 250 * time.Millisecond
 const relayHistory = "on disk, synced"
 
 // server is one contestant. Immutable.
-type server struct {
+type contestant struct {
 	name, title string
 	program     string // for scenario.Launch
 	env         []string
@@ -54,7 +54,7 @@ const (
 )
 
 // memoryServers are the contestants in the forms Plain and TLS, in the order of the report.
-var memoryServers = []server{
+var memoryServers = []contestant{
 	delayedRelay(delay, 4*commonRate),
 	{name: sluiceNoDelay, color: sluiceColor, title: "Sluice", program: report.TargetSluice, firstRate: commonRate, dialect: sluice{}},
 	delayedBun(delay, 4*commonRate),
@@ -64,7 +64,7 @@ var memoryServers = []server{
 }
 
 // deployedServers are the same for the form Deployed.
-var deployedServers = []server{
+var deployedServers = []contestant{
 	delayedRelay(delay, 4*commonRate),
 	followedRelay(),
 	gzipRelay(),
@@ -75,15 +75,15 @@ var deployedServers = []server{
 	compressingBun(),
 }
 
-func delayedRelay(delay time.Duration, firstRate float64) server {
-	return server{
+func delayedRelay(delay time.Duration, firstRate float64) contestant {
+	return contestant{
 		name: sluiceDelay, color: sluiceColor, title: "Sluice, delay=" + delay.String(), history: relayHistory,
 		program: report.TargetSluice, firstRate: firstRate, delayed: true, dialect: sluice{delay: delay},
 	}
 }
 
-func delayedBun(delay time.Duration, firstRate float64, env ...string) server {
-	return server{
+func delayedBun(delay time.Duration, firstRate float64, env ...string) contestant {
+	return contestant{
 		name: bunDelay, color: bunColor, title: "Bun, delay in JavaScript", history: "none",
 		program: "bun-fleet.js", firstRate: firstRate, delayed: true, dialect: bun{packed: true},
 		env: append(env, fmt.Sprint("BENCH_DELAY_MS=", delay.Milliseconds())),
@@ -91,7 +91,7 @@ func delayedBun(delay time.Duration, firstRate float64, env ...string) server {
 }
 
 // compressingBun sends fewer bytes than the other Bun, for more CPU.
-func compressingBun() server {
+func compressingBun() contestant {
 	s := delayedBun(delay, 2*commonRate, "BENCH_COMPRESS=1")
 	s.name = bunDeflate
 	s.title = "Bun, delay and compression"
@@ -100,24 +100,24 @@ func compressingBun() server {
 	return s
 }
 
-func deployedNATS(d jetStream, firstRate float64) server {
-	return server{
+func deployedNATS(d jetStream, firstRate float64) contestant {
+	return contestant{
 		name: natsName, color: natsColor, title: "NATS JetStream", history: "on disk, not synced",
 		program: "nats-deployed.conf", firstRate: firstRate, dialect: d,
 	}
 }
 
-func deployedCentrifugo(d centrifugoHistory, firstRate float64) server {
-	return server{
+func deployedCentrifugo(d centrifugoHistory, firstRate float64) contestant {
+	return contestant{
 		name: centrifugoName, color: centrifugoColor, title: "Centrifugo", history: "in memory",
 		program: "centrifugo-deployed.json", firstRate: firstRate, dialect: d,
 	}
 }
 
 // serverNamed returns one of memoryServers.
-func serverNamed(name string) *server { return Plain.server(name) }
+func serverNamed(name string) *contestant { return Plain.contestant(name) }
 
-func (s *server) isRelay() bool { return s.program == report.TargetSluice }
+func (s *contestant) isRelay() bool { return s.program == report.TargetSluice }
 
 // dialect is a server's protocol for agents and consumers.
 type dialect interface {
@@ -136,10 +136,10 @@ type keeper interface {
 	// the relay's pong, so the peer's agents send no pings.
 	ack() string
 	// prepare sets up a new server's history.
-	prepare(ctx context.Context, at scenario.Server, shape Shape) error
+	prepare(ctx context.Context, at asker, shape Shape) error
 	// verify checks that the history has the first events, all of them delivered.
 	// dir is the server's data directory.
-	verify(ctx context.Context, at scenario.Server, shape Shape, dir string, events int) error
+	verify(ctx context.Context, at asker, shape Shape, dir string, events int) error
 }
 
 // messages returns a client's WebSocket messages.
@@ -204,4 +204,9 @@ func (b bun) greet(m *load.Member, r role, token string) {
 		topic = r.fleetTopic()
 	}
 	m.Request, m.Packed = scenario.Upgrade("/?topic="+topic, token), b.packed
+}
+
+// asker is a running server.
+type asker interface {
+	Ask(ctx context.Context, path, message string, complete func(answer []byte) bool) ([]byte, error)
 }

@@ -36,11 +36,11 @@ const (
 // stage is a server with the fleet connected to it.
 type stage struct {
 	// Immutable after construction.
-	options *Options
-	server  *server
-	form    Form
-	act     string // the name of the row, if one fleet is noisy
-	large   bool   // the options are those of Large
+	options    *Options
+	contestant *contestant
+	form       Form
+	act        string // the name of the row, if one fleet is noisy
+	large      bool   // the options are those of Large
 
 	// Owned by the calling goroutine.
 	process    scenario.Server
@@ -71,12 +71,12 @@ type client struct {
 // label returns what --only matches, and names the profiles.
 func (s *stage) label() string {
 	if s.large {
-		return s.server.name + "-" + largeLabel
+		return s.contestant.name + "-" + largeLabel
 	}
-	return cmp.Or(s.act, partName(s.server.name, s.form))
+	return cmp.Or(s.act, partName(s.contestant.name, s.form))
 }
 
-func partName(server string, f Form) string { return server + "-" + string(f) }
+func partName(contestant string, f Form) string { return contestant + "-" + string(f) }
 
 // open starts the server, connects the fleet and warms both up. A peer with a
 // history must then have the events of the warm-up in it (FLEETLOAD-4).
@@ -88,7 +88,7 @@ func (s *stage) open(ctx context.Context) error {
 	if err := s.warmUp(ctx); err != nil {
 		return err
 	}
-	k, keeps := s.server.dialect.(keeper)
+	k, keeps := s.contestant.dialect.(keeper)
 	if !keeps {
 		return nil
 	}
@@ -108,18 +108,18 @@ func (s *stage) connect(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay, Peers: o.Peers}, s.server.program, s.form != Plain, env...)
+	s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay, Peers: o.Peers}, s.contestant.program, s.form != Plain, env...)
 	if err != nil {
 		return err
 	}
-	if k, keeps := s.server.dialect.(keeper); keeps {
+	if k, keeps := s.contestant.dialect.(keeper); keeps {
 		if err := k.prepare(ctx, s.process, shape); err != nil {
 			return fmt.Errorf("setting up its history: %w", err)
 		}
 	}
 	for i := range o.Clients {
 		err := s.startClient(ctx, share{
-			Server: s.server.name, Form: s.form, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape,
+			Server: s.contestant.name, Form: s.form, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape,
 			SigningKey: s.signingKey, Noisy: s.act != "", Index: i, Of: o.Clients,
 		})
 		if err != nil {
@@ -134,7 +134,7 @@ func (s *stage) connect(ctx context.Context) (err error) {
 }
 
 func (s *stage) warmUpOffer() offer {
-	return offer{rate: s.server.firstRate / 2, length: s.options.warmUpLength()}
+	return offer{rate: s.contestant.firstRate / 2, length: s.options.warmUpLength()}
 }
 
 func (s *stage) warmUp(ctx context.Context) error {
@@ -233,7 +233,7 @@ func (s *stage) play(ctx context.Context, of offer, measured bool) (Point, error
 	if dir := s.options.ClientProfiles; dir != "" && measured {
 		o.Profile = filepath.Join(dir, "client-"+s.label()+".pprof")
 	}
-	if during := s.options.During; during != nil && measured && s.server.isRelay() {
+	if during := s.options.During; during != nil && measured && s.contestant.isRelay() {
 		var watcher sync.WaitGroup
 		defer watcher.Wait()
 		watcher.Go(func() { during(s.label(), s.process.Admin) })
@@ -256,7 +256,7 @@ func (s *stage) play(ctx context.Context, of offer, measured bool) (Point, error
 	p.Stolen = load.ReadTicks().StolenSince(ticks)
 	after := load.ActivityOf(s.process.PID)
 	p.WakeUps = float64(max(0, after.Sleeps-activity.Sleeps)) / length.Seconds()
-	if s.server.isRelay() {
+	if s.contestant.isRelay() {
 		p.WriteCalls = float64(max(0, after.Writes-activity.Writes)) / length.Seconds()
 	}
 	p.MemoryBytes, _ = load.RSSBytes(s.process.PID)
@@ -267,11 +267,11 @@ func eventsIn(length time.Duration, rate float64) int { return int(math.Ceil(rat
 
 // cpu returns the CPU time used so far. A server that has crashed counts as 0,
 // and its step fails for the lost connections.
-func (s *stage) cpu() (server, clients time.Duration) {
-	server, _ = load.CPUTime(s.process.PID)
+func (s *stage) cpu() (contestant, clients time.Duration) {
+	contestant, _ = load.CPUTime(s.process.PID)
 	for _, c := range s.clients {
 		used, _ := load.CPUTime(c.cmd.Process.Pid)
 		clients += used
 	}
-	return server, clients
+	return contestant, clients
 }

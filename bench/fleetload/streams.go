@@ -27,7 +27,7 @@ const (
 )
 
 // streamServers are the contestants in the form Streams. No viewer offers compression.
-var streamServers = []server{
+var streamServers = []contestant{
 	delayedRelay(streamDelay, firstStreamRate),
 	undelayedRelay(firstStreamRate),
 	deployedNATS(jetStream{}, firstStreamRate),

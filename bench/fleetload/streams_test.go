@@ -70,8 +70,8 @@ func TestStreamsHaveTheirOwnLimit(t *testing.T) {
 
 func TestGoalsOfStreams(t *testing.T) {
 	r := Results{Streams: streamsOf(StandardConsumers), Step: time.Second}
-	add := func(server string, low, high, highest float64) {
-		c := &Curve{Server: server, Form: Streams, Round: 1}
+	add := func(contestant string, low, high, highest float64) {
+		c := &Curve{Server: contestant, Form: Streams, Round: 1}
 		c.Fixed = []Point{{Rate: 5000, ServerCores: low}, {Rate: 15_000, ServerCores: high}}
 		c.add(Point{Rate: highest})
 		r.Curves = append(r.Curves, c)

@@ -18,15 +18,15 @@ const (
 )
 
 // undelayedRelay has no delay, in its settings or in a subscription.
-func undelayedRelay(firstRate float64) server {
-	return server{
+func undelayedRelay(firstRate float64) contestant {
+	return contestant{
 		name: sluiceNoDelay, color: sluiceColor, title: "Sluice, no delay", history: relayHistory,
 		program: report.TargetSluice, firstRate: firstRate, dialect: sluice{}, onRequest: true, isVariant: true,
 	}
 }
 
 // followedRelay has consumers that follow as the public clients do.
-func followedRelay() server {
+func followedRelay() contestant {
 	s := delayedRelay(delay, 4*commonRate)
 	s.name = sluiceSSE
 	s.title += ", SSE"
@@ -39,7 +39,7 @@ func followedRelay() server {
 }
 
 // gzipRelay is followedRelay with the clients' option "compress".
-func gzipRelay() server {
+func gzipRelay() contestant {
 	s := followedRelay()
 	s.name = sluiceGzip
 	s.title += " with gzip"

@@ -35,7 +35,7 @@ func TestEachFollowerHasATokenOfHerOwn(t *testing.T) {
 func TestOnlyTheRelayWithoutADelayHasNone(t *testing.T) {
 	for _, form := range []Form{Deployed, Streams} {
 		for name, want := range map[string]bool{sluiceDelay: true, sluiceNoDelay: false} {
-			s := stage{options: &Options{}, server: form.server(name), form: form}
+			s := stage{options: &Options{}, contestant: form.contestant(name), form: form}
 			env, err := s.environment(form.shape(MinConsumers))
 			_ = os.RemoveAll(s.dir)
 			if err != nil {

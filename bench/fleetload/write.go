@@ -56,7 +56,7 @@ func (r *Results) latencyPlot() report.RatePlot {
 		questions := report.RatePanel{Title: f.title() + ": p99 of questions", Limit: questionLimit}
 		routine := report.RatePanel{Title: f.title() + ": p99 of routine events", Limit: f.routineLimit()}
 		for _, c := range r.shown(f) {
-			s := f.server(c.Server)
+			s := f.contestant(c.Server)
 			q := report.RateLine{Name: s.title, Color: s.color, Dashed: !s.delayed}
 			e := q
 			points := slices.Concat(c.Fixed, c.Points)

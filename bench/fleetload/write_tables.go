@@ -60,10 +60,10 @@ func (s steps) verdict(beyond int) string {
 
 // fixedRow is one server at one fixed rate.
 type fixedRow struct {
-	server *server
-	rate   float64
-	at     steps
-	beyond int // rounds in which the rate was not tried
+	contestant *contestant
+	rate       float64
+	at         steps
+	beyond     int // rounds in which the rate was not tried
 }
 
 // fixedRows returns a row for each fixed rate of a form, and each server that got to it.
@@ -78,7 +78,7 @@ func (r *Results) fixedRows(f Form) (rows []fixedRow) {
 	slices.Sort(rates)
 	for _, rate := range slices.Compact(rates) {
 		for _, s := range f.servers() {
-			row := fixedRow{server: &s, rate: rate}
+			row := fixedRow{contestant: &s, rate: rate}
 			for _, c := range r.rounds(s.name, f) {
 				row.at = append(row.at, slices.DeleteFunc(slices.Clone(c.Fixed), func(p Point) bool { return p.Rate != rate })...)
 				if slices.Contains(c.Beyond, rate) {
@@ -101,7 +101,7 @@ func writeFixed(p *page, rows []fixedRow) {
 		if len(row.at) > 0 {
 			cells = row.at.cells()
 		}
-		p.linef("| %s | %.0f | %s | %s |", row.server.title, row.rate, cells, row.at.verdict(row.beyond))
+		p.linef("| %s | %.0f | %s | %s |", row.contestant.title, row.rate, cells, row.at.verdict(row.beyond))
 	}
 }
 
@@ -116,7 +116,7 @@ func (r *Results) writeWrites(p *page, f Form) {
 	}
 	counts := [...]int{followsSession: shape.OfSession, shape.OfTeam, shape.OfQuestions, shape.OfEverything}
 	for _, row := range r.fixedRows(f) {
-		s, at := row.server, row.at
+		s, at := row.contestant, row.at
 		if len(at) == 0 {
 			continue
 		}
@@ -160,7 +160,7 @@ func (r *Results) writeHighest(p *page, curves []*Curve) {
 		if at, ok := lastAt(c.Points, c.Highest); ok {
 			cells = steps{at}.cells()
 		}
-		p.linef("%s| %s | %s | %s | %s |", head, c.Form.server(c.Server).title, highest.text("%.0f"), failed, cells)
+		p.linef("%s| %s | %s | %s | %s |", head, c.Form.contestant(c.Server).title, highest.text("%.0f"), failed, cells)
 		head = ""
 	}
 }

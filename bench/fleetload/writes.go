@@ -55,7 +55,7 @@ func (s *stage) neededWrites(first int, of offer) (w Writes) {
 				w[p] += sizes[a] / length.Seconds()
 				open[a] = i + held
 			}
-			if cue.Category != categoryRoutine || !s.server.delayed {
+			if cue.Category != categoryRoutine || !s.contestant.delayed {
 				open[a] = 0
 			}
 		}

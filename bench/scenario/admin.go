@@ -94,7 +94,7 @@ func (c AdminCost) measure(ctx context.Context, o *Options, env []string, views 
 		return nil, err
 	}
 	defer consumers.Close()
-	r := runner{t: sluiceTarget{}, client: consumers}
+	r := stepRunner{t: sluiceTarget{}, client: consumers}
 	r.step.s = Scenario{Consumers: c.Consumers, Filters: c.Consumers}
 	if _, err := consumers.Connect(ctx, r.classes()); err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (c AdminCost) measure(ctx context.Context, o *Options, env []string, views 
 }
 
 // deliver sends one event to each consumer.
-func (c AdminCost) deliver(ctx context.Context, r *runner) error {
+func (c AdminCost) deliver(ctx context.Context, r *stepRunner) error {
 	events, err := newTemplate(usual, c.Consumers)
 	if err != nil {
 		return err

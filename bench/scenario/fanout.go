@@ -19,7 +19,7 @@ var ceilings = []string{"none", "metadata", "redacted", "full"}
 func (s *Scenario) sessions() int { return max(s.Filters, 1) }
 
 // classes returns the consumers of the scenario.
-func (r *runner) classes() []load.Class {
+func (r *stepRunner) classes() []load.Class {
 	s := &r.step.s
 	var classes []load.Class
 	add := func(name string, n int, a ask, stalled bool) {
@@ -63,7 +63,7 @@ func (s *Scenario) owners() func(event int) []int {
 }
 
 // fanOut publishes the events of one load and counts their deliveries.
-func (r *runner) fanOut(ctx context.Context, l Load) error {
+func (r *stepRunner) fanOut(ctx context.Context, l Load) error {
 	s := &r.step.s
 	template, err := newTemplate(l.SizeBytes, s.sessions())
 	if err != nil {
@@ -118,7 +118,7 @@ func quantiles(h *load.Histogram) report.Quantiles {
 // meter reads the server's gauges before and after the measured part. mark runs
 // on the client's thread.
 type meter struct {
-	s      *server
+	s      *launched
 	during func()
 	wait   sync.WaitGroup
 
@@ -131,10 +131,10 @@ type meter struct {
 	asking        float64 // allocations per scrape
 }
 
-func (r *runner) meter(l Load) *meter {
-	m := &meter{s: r.server, asks: r.step.target == report.TargetSluice && l.Kind == FanOut}
+func (r *stepRunner) meter(l Load) *meter {
+	m := &meter{s: r.launched, asks: r.step.target == report.TargetSluice && l.Kind == FanOut}
 	if l.watched {
-		m.during = func() { r.o.During(l.Name, r.server.admin) }
+		m.during = func() { r.o.During(l.Name, r.launched.admin) }
 	}
 	return m
 }
@@ -191,7 +191,7 @@ func (m *meter) fill(res *report.Result) {
 }
 
 // summary returns a line of progress output.
-func (r *runner) summary(err error) string {
+func (r *stepRunner) summary(err error) string {
 	if err != nil {
 		return err.Error()
 	}

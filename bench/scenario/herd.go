@@ -18,14 +18,14 @@ const (
 // herd publishes the load's events, connects all consumers at once with a
 // resume position, and waits until they have caught up. Time counts from the
 // first connect.
-func (r *runner) herd(ctx context.Context) error {
+func (r *stepRunner) herd(ctx context.Context) error {
 	s, l := &r.step.s, r.step.s.Loads[0]
 	template, err := newTemplate(l.SizeBytes, 1)
 	if err != nil {
 		return err
 	}
 	if _, err := load.Ingest(ctx, load.IngestLoad{
-		Addr: r.server.addr, TLS: r.server.tls, Conns: 1, Requests: 1, Timeout: loadTimeout,
+		Addr: r.launched.addr, TLS: r.launched.tls, Conns: 1, Requests: 1, Timeout: loadTimeout,
 		Body: func(dst []byte, _ int) []byte { return template.appendRequest(dst, 0, l.Events) },
 	}); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (r *runner) herd(ctx context.Context) error {
 
 	m := r.meter(l)
 	m.asks = false
-	prober := load.StartProber(r.server.addr, r.server.tls, "/healthz", probeEvery, connectTimeout)
+	prober := load.StartProber(r.launched.addr, r.launched.tls, "/healthz", probeEvery, connectTimeout)
 	m.mark(true)
 	began := time.Now()
 	_, out, err := r.client.Herd(ctx, []load.Class{c}, load.Load{Published: l.Events, Timeout: loadTimeout})

@@ -193,12 +193,12 @@ func (h HistoryCost) cluster(ctx context.Context, launch harness.Launcher, sheet
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	server, err := start(ctx, nil, jetStream{program: h.NATS, dir: dir}, false, nil)
+	launched, err := start(ctx, nil, jetStream{program: h.NATS, dir: dir}, false, nil)
 	if err != nil {
 		return err
 	}
-	defer server.stop()
-	return withRelayPair(launch, "SLUICE_CLUSTER=nats://"+server.addr, func(relays relayPair) error {
+	defer launched.stop()
+	return withRelayPair(launch, "SLUICE_CLUSTER=nats://"+launched.addr, func(relays relayPair) error {
 		return errors.Join(h.fanOut(ctx, relays, 1, sheet), h.fanOut(ctx, relays, burst, sheet))
 	})
 }

@@ -12,7 +12,7 @@ const ingestSessions = 10
 
 // ingest posts distinct events. Unlike in a fan-out, the kernel accounts for
 // little of the cost.
-func (r *runner) ingest(ctx context.Context, l Load) error {
+func (r *stepRunner) ingest(ctx context.Context, l Load) error {
 	template, err := newTemplate(l.SizeBytes, ingestSessions)
 	if err != nil {
 		return err
@@ -21,7 +21,7 @@ func (r *runner) ingest(ctx context.Context, l Load) error {
 	r.events += l.Warmup + l.Events
 	m := r.meter(l)
 	out, err := load.Ingest(ctx, load.IngestLoad{
-		Addr: r.server.addr, TLS: r.server.tls, Conns: l.Conns, Requests: (l.Warmup + l.Events) / l.Lines, Warmup: l.Warmup / l.Lines,
+		Addr: r.launched.addr, TLS: r.launched.tls, Conns: l.Conns, Requests: (l.Warmup + l.Events) / l.Lines, Warmup: l.Warmup / l.Lines,
 		Body: func(dst []byte, request int) []byte {
 			return template.appendRequest(dst, first+request*l.Lines, l.Lines)
 		},

@@ -25,7 +25,7 @@ type Server struct {
 	PID   int
 	Stop  func()
 
-	running *server
+	running *launched
 }
 
 // Launch starts the relay or a peer, and waits until it listens. The name of a
@@ -55,7 +55,7 @@ func LaunchRedis(ctx context.Context, dir string) (Server, error) {
 	return exported(start(ctx, nil, redis{dir: dir}, false, nil))
 }
 
-func exported(s *server, err error) (Server, error) {
+func exported(s *launched, err error) (Server, error) {
 	if err != nil {
 		return Server{}, err
 	}

@@ -22,7 +22,7 @@ func (p proxiedTarget) command(o *Options, at site) (args, env []string) {
 }
 
 // startProxy starts nginx in front of s and waits for both.
-func (proxiedTarget) startProxy(ctx context.Context, o *Options, at site, s *server) error {
+func (proxiedTarget) startProxy(ctx context.Context, o *Options, at site, s *launched) error {
 	shipped, err := os.ReadFile(o.NginxConf)
 	if err != nil {
 		return err
@@ -37,7 +37,7 @@ func (proxiedTarget) startProxy(ctx context.Context, o *Options, at site, s *ser
 	if err := s.await(ctx, "unix", at.socket()); err != nil {
 		return err
 	}
-	s.front = new(server)
+	s.front = new(launched)
 	if err := s.front.spawn([]string{"nginx", "-e", "stderr", "-p", at.dir, "-c", "nginx.conf"}, nil); err != nil {
 		return err
 	}

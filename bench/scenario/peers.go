@@ -108,7 +108,7 @@ func (c PeerComparison) Run(ctx context.Context, o Options, out io.Writer) error
 		at := Step{Number: i + 1, Of: len(steps), Scenario: s.s.Name, Target: s.target, Round: s.round, Rounds: s.s.Rounds}
 		o.tell(at)
 		began := time.Now()
-		r := c.runner(o, s)
+		r := c.stepRunner(o, s)
 		err := r.judge(r.run(ctx))
 		at.Done = true
 		at.Took = time.Since(began)
@@ -137,7 +137,7 @@ func (c PeerComparison) Run(ctx context.Context, o Options, out io.Writer) error
 
 // runner returns the runner of a step, with a variant of the relay turned into
 // its path and settings.
-func (c PeerComparison) runner(o Options, s step) *runner {
+func (c PeerComparison) stepRunner(o Options, s step) *stepRunner {
 	if peers[s.target] == nil {
 		build, single := strings.CutSuffix(s.target, oneLoop)
 		if single {
@@ -152,12 +152,12 @@ func (c PeerComparison) runner(o Options, s step) *runner {
 		l.Timeout = c.Length + c.Length/10 + maxBehind
 		s.s.Loads = []Load{l}
 	}
-	return &runner{o: &o, step: s}
+	return &stepRunner{o: &o, step: s}
 }
 
 // judge returns why a finished run of the comparison yields no figures, or nil.
 // err is the run's own error.
-func (r *runner) judge(err error) error {
+func (r *stepRunner) judge(err error) error {
 	l := r.step.s.Loads[0]
 	if errors.Is(err, load.ErrTimeout) && l.Timeout > 0 && r.events > 0 {
 		return errOverloaded

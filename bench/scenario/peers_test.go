@@ -50,7 +50,7 @@ func TestVariantsOfTheRelay(t *testing.T) {
 	for target, want := range map[string]string{
 		"sluice": "new []", "sluice-1": "new [SLUICE_LOOPS=1]", "base": "old []", "base-1": "old [SLUICE_LOOPS=1]",
 	} {
-		r := c.runner(Options{Relay: "new"}, step{target: target})
+		r := c.stepRunner(Options{Relay: "new"}, step{target: target})
 		if got := fmt.Sprint(r.o.Relay, " ", r.step.s.Env); got != want || r.step.target != sluice {
 			t.Errorf("%s: %s as %s, want %s", target, got, r.step.target, want)
 		}
@@ -63,7 +63,7 @@ func TestOverloadIsToldFromLoss(t *testing.T) {
 	paced := suite[slices.IndexFunc(suite, func(s Scenario) bool { return s.Name == "1k-at-1000" })]
 	f := func(target string, res report.Result, err error, want string) {
 		t.Helper()
-		r := c.runner(Options{}, step{s: paced, target: target})
+		r := c.stepRunner(Options{}, step{s: paced, target: target})
 		r.events, r.results = 1, []report.Result{res}
 		if got := fmt.Sprint(r.judge(err)); got != want {
 			t.Errorf("%s, %+v, %v: %s, want %s", target, res, err, got, want)

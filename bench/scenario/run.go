@@ -45,7 +45,7 @@ func run(ctx context.Context, o Options, suite []Scenario) ([]report.Result, err
 		}
 		o.tell(at)
 		began := time.Now()
-		r := &runner{o: &o, step: s}
+		r := &stepRunner{o: &o, step: s}
 		err := r.run(ctx)
 		if ctx.Err() != nil {
 			return results, ctx.Err()
@@ -70,12 +70,12 @@ func (o *Options) tell(s Step) {
 }
 
 // runner runs one step.
-type runner struct {
+type stepRunner struct {
 	o    *Options
 	step step
 
 	t        target
-	server   *server
+	launched *launched
 	client   *load.Client
 	baseRSS  int64   // of the server without connections
 	idleRSS  int64   // with all connections idle
@@ -86,28 +86,28 @@ type runner struct {
 }
 
 // open starts the server and makes a client.
-func (r *runner) open(ctx context.Context) (err error) {
+func (r *stepRunner) open(ctx context.Context) (err error) {
 	s := &r.step.s
 	r.t = targetOf(r.step.target)
-	if r.server, err = start(ctx, r.o, r.t, s.TLS, slices.Concat(r.o.Env, s.Env)); err != nil {
+	if r.launched, err = start(ctx, r.o, r.t, s.TLS, slices.Concat(r.o.Env, s.Env)); err != nil {
 		return err
 	}
-	r.client, err = load.New(load.Options{Addr: r.server.addr, TLS: r.server.tls, Timeout: connectTimeout, AllAtOnce: s.Herd})
+	r.client, err = load.New(load.Options{Addr: r.launched.addr, TLS: r.launched.tls, Timeout: connectTimeout, AllAtOnce: s.Herd})
 	if err != nil {
-		r.server.stop()
+		r.launched.stop()
 	}
 	return err
 }
 
 // close undoes open.
-func (r *runner) close() {
+func (r *stepRunner) close() {
 	r.client.Close()
-	r.ended = !r.server.process.Alive()
-	r.server.stop()
+	r.ended = !r.launched.process.Alive()
+	r.launched.stop()
 }
 
 // run runs all loads of the step.
-func (r *runner) run(ctx context.Context) error {
+func (r *stepRunner) run(ctx context.Context) error {
 	s := &r.step.s
 	if err := r.open(ctx); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (r *runner) run(ctx context.Context) error {
 }
 
 // load puts one load on the connections.
-func (r *runner) load(ctx context.Context, l Load) error {
+func (r *stepRunner) load(ctx context.Context, l Load) error {
 	switch l.Kind {
 	case Ingest:
 		return r.ingest(ctx, l)
@@ -150,7 +150,7 @@ func (r *runner) load(ctx context.Context, l Load) error {
 }
 
 // connect opens the consumers and waits until the server has settled.
-func (r *runner) connect(ctx context.Context) (err error) {
+func (r *stepRunner) connect(ctx context.Context) (err error) {
 	s := &r.step.s
 	if s.Consumers == 0 {
 		return nil
@@ -159,7 +159,7 @@ func (r *runner) connect(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.baseRSS, err = sum(r.server, load.RSSBytes); err != nil {
+	if r.baseRSS, err = sum(r.launched, load.RSSBytes); err != nil {
 		return err
 	}
 	if _, err = r.client.Connect(ctx, r.classes()); err != nil {
@@ -170,7 +170,7 @@ func (r *runner) connect(ctx context.Context) (err error) {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if r.idleRSS, err = sum(r.server, load.RSSBytes); err != nil {
+	if r.idleRSS, err = sum(r.launched, load.RSSBytes); err != nil {
 		return err
 	}
 	heap, err := r.liveHeap()
@@ -179,15 +179,15 @@ func (r *runner) connect(ctx context.Context) (err error) {
 }
 
 // liveHeap returns 0 unless the scenario asks for it and the target is the relay.
-func (r *runner) liveHeap() (float64, error) {
+func (r *stepRunner) liveHeap() (float64, error) {
 	if !r.step.s.Heap || r.step.target != report.TargetSluice {
 		return 0, nil
 	}
-	return r.server.liveHeap()
+	return r.launched.liveHeap()
 }
 
 // result begins the result of one load.
-func (r *runner) result(l Load) report.Result {
+func (r *stepRunner) result(l Load) report.Result {
 	s := &r.step.s
 	res := report.Result{
 		Scenario: l.Name, Title: l.Title, Target: r.step.target, Round: r.step.round,
@@ -203,7 +203,7 @@ func (r *runner) result(l Load) report.Result {
 // heapPerConn is the key in Result.Extra for Scenario.Heap.
 const heapPerConn = "heap_bytes_per_conn"
 
-func (r *runner) idle(l Load) {
+func (r *stepRunner) idle(l Load) {
 	res := r.result(l)
 	if r.idleHeap != 0 {
 		res.Extra = map[string]float64{heapPerConn: r.idleHeap / float64(res.Consumers)}
@@ -212,13 +212,13 @@ func (r *runner) idle(l Load) {
 }
 
 // finish returns the results, with a note for each load that produced none.
-func (r *runner) finish(err error) []report.Result {
+func (r *stepRunner) finish(err error) []report.Result {
 	if err == nil {
 		return r.results
 	}
 	note := err.Error()
 	if r.ended {
-		note += "; the server has ended: " + r.server.process.Tail()
+		note += "; the server has ended: " + r.launched.process.Tail()
 	}
 	for _, l := range r.step.s.Loads {
 		if l.Name == "" || r.has(l.Name) {
@@ -233,7 +233,7 @@ func (r *runner) finish(err error) []report.Result {
 	return r.results
 }
 
-func (r *runner) has(name string) bool {
+func (r *stepRunner) has(name string) bool {
 	for i := range r.results {
 		if r.results[i].Scenario == name {
 			return true

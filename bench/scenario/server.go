@@ -34,23 +34,23 @@ type site struct {
 }
 
 // server is a server in its own process.
-type server struct {
+type launched struct {
 	addr, admin string           // host:port
 	tls         *tls.Config      // for its clients, nil without TLS
 	dir, cert   string           // as in site
-	front       *server          // the proxy that listens on addr, if any
+	front       *launched        // the proxy that listens on addr, if any
 	process     *process.Process // nil until it is started
 	args, env   []string         // of the process
 }
 
 // start runs a server and waits until it accepts connections.
-func start(ctx context.Context, o *Options, t target, secure bool, env []string) (_ *server, err error) {
+func start(ctx context.Context, o *Options, t target, secure bool, env []string) (_ *launched, err error) {
 	ports, err := freePorts(2)
 	if err != nil {
 		return nil, err
 	}
 	at := site{port: ports[0], admin: ports[1]}
-	s := &server{addr: fmt.Sprint("127.0.0.1:", at.port), admin: fmt.Sprint("127.0.0.1:", at.admin)}
+	s := &launched{addr: fmt.Sprint("127.0.0.1:", at.port), admin: fmt.Sprint("127.0.0.1:", at.admin)}
 	defer func() {
 		if err != nil {
 			s.stop()
@@ -82,7 +82,7 @@ func start(ctx context.Context, o *Options, t target, secure bool, env []string)
 }
 
 // spawn starts the process.
-func (s *server) spawn(args, env []string) (err error) {
+func (s *launched) spawn(args, env []string) (err error) {
 	s.args, s.env = args, env
 	s.process, err = process.Start(process.Command(args[0], args[1:], env...))
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
@@ -92,7 +92,7 @@ func (s *server) spawn(args, env []string) (err error) {
 }
 
 // await waits until the server accepts.
-func (s *server) await(ctx context.Context, network, addr string) error {
+func (s *launched) await(ctx context.Context, network, addr string) error {
 	const unavailable = 3
 	err := s.process.AwaitListener(ctx, network, addr)
 	if err != nil && s.process.ExitCode() == unavailable {
@@ -103,7 +103,7 @@ func (s *server) await(ctx context.Context, network, addr string) error {
 
 // awaitAdmin waits for the admin listener, if the process was told to have it. A relay
 // may open it after its other ports.
-func (s *server) awaitAdmin(ctx context.Context) error {
+func (s *launched) awaitAdmin(ctx context.Context) error {
 	var addr string
 	for _, variable := range s.env {
 		if value, ok := strings.CutPrefix(variable, "SLUICE_ADMIN="); ok {
@@ -116,10 +116,10 @@ func (s *server) awaitAdmin(ctx context.Context) error {
 	return s.await(ctx, "tcp", addr)
 }
 
-func (s *server) pid() int { return s.process.PID() }
+func (s *launched) pid() int { return s.process.PID() }
 
 // sum adds up a gauge over the server's process and its proxy's.
-func sum[T ~int64](s *server, gauge func(pid int) (T, error)) (T, error) {
+func sum[T ~int64](s *launched, gauge func(pid int) (T, error)) (T, error) {
 	own, err := gauge(s.pid())
 	if err != nil || s.front == nil {
 		return own, err
@@ -129,7 +129,7 @@ func sum[T ~int64](s *server, gauge func(pid int) (T, error)) (T, error) {
 }
 
 // stop shuts the process down, and kills it after a timeout.
-func (s *server) stop() {
+func (s *launched) stop() {
 	defer func() { _ = os.RemoveAll(s.dir) }()
 	if s.front != nil {
 		s.front.stop()
@@ -143,7 +143,7 @@ func (s *server) stop() {
 type gauges struct{ mallocs, writes, short, heap float64 }
 
 // gauges scrapes the relay's admin listener.
-func (s *server) gauges() (g gauges, err error) {
+func (s *launched) gauges() (g gauges, err error) {
 	r, err := http.Get("http://" + s.admin + "/metrics")
 	if err != nil {
 		return g, err
@@ -169,7 +169,7 @@ func (s *server) gauges() (g gauges, err error) {
 }
 
 // liveHeap returns the bytes that the relay has in use.
-func (s *server) liveHeap() (float64, error) {
+func (s *launched) liveHeap() (float64, error) {
 	for range 2 { // the second collection empties the pools
 		if _, err := relaytest.Get(s.admin, "/debug/pprof/heap?gc=1", loadTimeout); err != nil {
 			return 0, err

@@ -88,10 +88,10 @@ func (c TLSCost) Run(ctx context.Context, o Options, out, progress io.Writer) er
 // compare starts every setup and lets them take turns for some rounds, beginning
 // with the given one. Short turns keep the machine's drift out of the ratios.
 func (c TLSCost) compare(ctx context.Context, o *Options, sides []*tlsSide, first int, sheet *harness.Sheet) error {
-	runners := map[*tlsSide]*runner{}
+	runners := map[*tlsSide]*stepRunner{}
 	for _, side := range sides {
 		s := Scenario{TLS: side.tls, Consumers: c.Consumers, Settle: c.Settle, Heap: true}
-		r := &runner{o: o, step: step{s: s, target: side.target}}
+		r := &stepRunner{o: o, step: step{s: s, target: side.target}}
 		if err := r.open(ctx); errors.Is(err, ErrUnavailable) && side.target != sluice {
 			side.missing = err
 			continue

@@ -54,7 +54,7 @@ func (c TLSCost) hang(ctx context.Context, o *Options, sheet *harness.Sheet) err
 }
 
 // slowestProbe appends the longest time that a new client takes during f.
-func slowestProbe(relay *server, millis *[]float64, f func() error) error {
+func slowestProbe(relay *launched, millis *[]float64, f func() error) error {
 	prober := load.StartProber(relay.addr, relay.tls, "/healthz", probeEvery, connectTimeout)
 	err := f()
 	probes := prober.Stop()
@@ -114,7 +114,7 @@ func (c TLSCost) reconnect(ctx context.Context, o *Options, sheet *harness.Sheet
 
 // crowd is a relay's consumers that reconnect, with figures by round.
 type crowd struct {
-	relay  *server
+	relay  *launched
 	others *load.Client
 	over   time.Duration
 
@@ -140,7 +140,7 @@ func (c *crowd) reconnect(ctx context.Context, stream *steadyStream, quiet float
 }
 
 // connectTo returns a client with WebSocket consumers of one session.
-func connectTo(ctx context.Context, relay *server, count int, session string) (*load.Client, error) {
+func connectTo(ctx context.Context, relay *launched, count int, session string) (*load.Client, error) {
 	c, err := load.New(load.Options{Addr: relay.addr, TLS: relay.tls, Timeout: connectTimeout})
 	if err != nil {
 		return nil, err
