@@ -23,6 +23,7 @@ func (c *Client) read(cn *consumer, key int32, events uint32) {
 		c.lose(cn, key)
 		return
 	}
+	c.run.waited = c.arrival.waited
 	alive := c.take(cn, key, c.buf[:n], now())
 	if alive && (more || events&ended != 0) {
 		c.again = append(c.again, unix.EpollEvent{Fd: key, Events: events})
@@ -88,6 +89,9 @@ func (r *run) arrived(i int, at int64) {
 	if i >= r.measureFrom {
 		r.out.Latency.record(at - r.intended[i])
 		r.last = at
+		if r.load.Arrivals {
+			r.out.Arrival.record(at - int64(r.waited) - r.intended[i])
+		}
 	}
 }
 

@@ -151,6 +151,7 @@ type Client struct {
 	buf       []byte
 	sealed    []byte // ciphertext of a read
 	found     found
+	arrival   arrival
 	events    []unix.EpollEvent
 	again     []unix.EpollEvent // consumers to be read again (LOAD-4)
 	spare     []unix.EpollEvent // reused as the next again

@@ -23,8 +23,9 @@ const (
 
 // link is a socket, with TLS or without.
 type link struct {
-	fd  int32
-	tls *session // nil without TLS
+	fd      int32
+	tls     *session // nil without TLS
+	arrival *arrival // nil unless its arrivals are timed
 }
 
 // session is TLS on a socket that never blocks. It is the net.Conn under its own
@@ -149,7 +150,7 @@ func (l *link) close() {
 func (l *link) recv(buf, scratch []byte) (n int, more bool, e syscall.Errno) {
 	s := l.tls
 	if s == nil {
-		n, e = rawRead(int(l.fd), buf)
+		n, e = l.read(buf)
 		return n, n == len(buf), e
 	}
 	for n == 0 {
@@ -162,7 +163,7 @@ func (l *link) recv(buf, scratch []byte) (n int, more bool, e syscall.Errno) {
 			more = true
 		default:
 			room, kept := len(buf)-recordBytes, copy(scratch, s.records.partial)
-			got, e := rawRead(int(l.fd), scratch[kept:kept+room])
+			got, e := l.read(scratch[kept : kept+room])
 			if e != 0 || got == 0 {
 				return 0, false, e
 			}
@@ -171,6 +172,13 @@ func (l *link) recv(buf, scratch []byte) (n int, more bool, e syscall.Errno) {
 		n = s.open(buf)
 	}
 	return n, more || s.err != nil, 0
+}
+
+func (l *link) read(b []byte) (int, syscall.Errno) {
+	if l.arrival != nil {
+		return l.arrival.read(int(l.fd), b)
+	}
+	return rawRead(int(l.fd), b)
 }
 
 // open decrypts s.in into buf, and keeps an incomplete record.

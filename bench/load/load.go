@@ -48,6 +48,9 @@ type Load struct {
 	// the run begins.
 	Owners func(event int) []int
 
+	// Arrivals also times when each delivery reaches its socket, for Outcome.Arrival.
+	Arrivals bool
+
 	// Timeout bounds the run; 0 is 60 s.
 	Timeout time.Duration
 }
@@ -83,6 +86,7 @@ type Outcome struct {
 	Wall  time.Duration // first intended publish to last delivery
 
 	Latency     *Histogram    // each delivery, from the intended publish
+	Arrival     *Histogram    // the same, until it reached the socket; only with Load.Arrivals
 	LastLatency *Histogram    // each event, until its last consumer had it
 	PublishLag  *Histogram    // each event, from the intended publish until written
 	ClientCPU   time.Duration // of the client's thread

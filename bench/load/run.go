@@ -35,6 +35,7 @@ type run struct {
 	measuring  bool
 	last       int64 // the last measured delivery
 	cpu        time.Duration
+	waited     time.Duration  // in the socket, by the bytes that are being accounted for
 	gaps       map[int32]gaps // by consumer
 	gapCount   int
 	out        Outcome
@@ -107,6 +108,11 @@ func (c *Client) prepare(ctx context.Context, l Load) error {
 		if cn.state == stateLost {
 			cn.next = int32(c.classes[cn.class].expected.count())
 		}
+		if l.Arrivals && cn.state == stateOpen && cn.arrival == nil {
+			if err := c.arrival.watch(&cn.link); err != nil {
+				return err
+			}
+		}
 	}
 	total := s.end - s.low
 	r := &run{
@@ -117,7 +123,7 @@ func (c *Client) prepare(ctx context.Context, l Load) error {
 		published: s.first - s.low,
 		written:   s.first - s.low,
 		deadline:  now() + int64(l.Timeout),
-		out:       Outcome{Latency: new(Histogram), LastLatency: new(Histogram), PublishLag: new(Histogram)},
+		out:       Outcome{Latency: new(Histogram), Arrival: new(Histogram), LastLatency: new(Histogram), PublishLag: new(Histogram)},
 	}
 	for _, n := range missing[:r.published] {
 		if n > 0 {

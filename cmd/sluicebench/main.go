@@ -42,7 +42,7 @@ func (a *app) command() *cli.Command {
 		ErrWriter:      a.stderr,
 		ExitErrHandler: func(context.Context, *cli.Command, error) {}, // main reports
 		Commands: []*cli.Command{
-			a.fleetCommand(), a.fleetClientCommand(), a.serialCommand(), a.boardCommand(), a.neighboursCommand(), a.returnCommand(),
+			a.benchmarkCommand(latencyEntry()), a.fleetCommand(), a.fleetClientCommand(), a.serialCommand(), a.boardCommand(), a.neighboursCommand(), a.returnCommand(),
 			a.runCommand(), a.peersCommand(), a.listCommand(), a.reportCommand(), a.compareCommand(), a.profileCommand(), a.echoCommand(),
 			a.syncCommand(), a.syncRelayCommand(), a.syncProbeCommand(),
 			a.firehoseCommand(), a.firehoseFloorCommand(), a.firehoseSourceCommand(),
