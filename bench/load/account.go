@@ -53,6 +53,11 @@ func (c *Client) take(cn *consumer, key int32, b []byte, at int64) bool {
 	}
 	r.out.Other += f.other
 	r.out.Corrupt += f.corrupt
+	if position := r.load.Position; position != nil {
+		for i, marked := range f.numbers {
+			f.numbers[i] = position(marked)
+		}
+	}
 	r.deliver(cn, cl, key, f.numbers, at)
 	if err != nil {
 		if err != errClosed {

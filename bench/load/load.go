@@ -51,6 +51,14 @@ type Load struct {
 	// Arrivals also times when each delivery reaches its socket, for Outcome.Arrival.
 	Arrivals bool
 
+	// Send, if set, replaces Publisher: the caller publishes each event by its own
+	// means, on the client's thread. An error ends the run.
+	Send func(event int) error
+
+	// Position, if set, turns the number in each delivery's marker into the event's
+	// place in the stream. It is for a server that orders concurrent events itself.
+	Position func(marked int64) int64
+
 	// Timeout bounds the run; 0 is 60 s.
 	Timeout time.Duration
 }
@@ -119,7 +127,7 @@ func (l *Load) check() error {
 		wrong = fmt.Sprintf("batch %d does not fit in window %d", l.Batch, l.Window)
 	case l.Warmup > l.Events:
 		wrong = fmt.Sprintf("warm-up of %d with %d events", l.Warmup, l.Events)
-	case l.Events > 0 && l.Publisher.Encode == nil:
+	case l.Events > 0 && l.Publisher.Encode == nil && l.Send == nil:
 		wrong = "events to publish and no Encode"
 	}
 	if wrong != "" {

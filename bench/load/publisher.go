@@ -158,6 +158,10 @@ func (p *publisher) flush() error {
 // and sets when to look again.
 func (c *Client) pace() {
 	r, p := c.run, c.publisher
+	if r != nil && r.load.Send != nil {
+		c.sendDue()
+		return
+	}
 	if r == nil || p == nil || p.conn.state != stateOpen {
 		return
 	}
@@ -170,6 +174,21 @@ func (c *Client) pace() {
 		}
 		r.wrote(p.written, now())
 	}
+}
+
+// sendDue is pace for Load.Send.
+func (c *Client) sendDue() {
+	r := c.run
+	var p publisher
+	p.Encode = func(_ []byte, event int) []byte {
+		if c.err == nil {
+			c.fail(r.load.Send(event))
+		}
+		return nil
+	}
+	r.room = false
+	r.fill(&p, now())
+	r.wrote(0, now())
 }
 
 // fill encodes what is due at t.

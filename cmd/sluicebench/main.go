@@ -45,7 +45,7 @@ func (a *app) command() *cli.Command {
 			a.benchmarkCommand(latencyEntry()), a.fleetCommand(), a.fleetClientCommand(), a.serialCommand(), a.boardCommand(), a.neighboursCommand(), a.returnCommand(),
 			a.runCommand(), a.peersCommand(), a.listCommand(), a.reportCommand(), a.compareCommand(), a.profileCommand(), a.echoCommand(),
 			a.syncCommand(), a.syncRelayCommand(), a.syncProbeCommand(),
-			a.firehoseCommand(), a.firehoseFloorCommand(), a.firehoseSourceCommand(),
+			a.firehoseCommand(),
 			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(), a.nodeCommand(),
 			a.compressCommand(), a.cursorsCommand(), a.chatCommand(), a.otlpCommand(),
 			a.tokensCommand(), a.tlsCommand(), a.historyCommand(), a.restartCommand(), a.adminCommand(),

@@ -81,8 +81,6 @@ func TestCommandLine(t *testing.T) {
 	f("firehose --help", exitOK, "--quick", "")
 	f("firehose x", exitUsage, "", "takes no argument")
 	f("firehose --relay /nonexistent --out "+t.TempDir(), exitFailed, "", "no such file")
-	f("firehose-floor", exitOK, "listening on 127.0.0.1:", "")
-	f("firehose-source", exitOK, "listening on 127.0.0.1:", "")
 
 	f("aepws --help", exitOK, "--quick", "")
 	f("node --consumers 7", exitUsage, "", "multiple of 200")
