@@ -406,3 +406,22 @@ func TestPublisherLost(t *testing.T) {
 		t.Errorf("cancelled: %v", err)
 	}
 }
+
+// The time for which a delivery lies in its socket is the client's, and not in Outcome.Arrival.
+func TestArrivalLeavesOutTheClientsDelay(t *testing.T) {
+	const busy = 20 * time.Millisecond
+	h := newHub(t)
+	c := h.connect(ws(2))
+	out := mustRun(t, c, Load{Events: 4, Warmup: 3, Window: 1, Arrivals: true, Send: func(n int) error {
+		h.set(func() {
+			for _, p := range h.consumers {
+				p.event(n)
+			}
+		})
+		time.Sleep(busy)
+		return nil
+	}})
+	if out.Arrival.Count() != 2 || out.Latency.Max()-out.Arrival.Max() < busy/2 {
+		t.Errorf("%d arrivals, the last after %v and read after %v", out.Arrival.Count(), out.Arrival.Max(), out.Latency.Max())
+	}
+}
