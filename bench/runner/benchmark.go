@@ -29,6 +29,8 @@ type Benchmark struct {
 
 	// Finish, if set, may add to the run before it is written, even if that was interrupted.
 	Finish func(run *results.Run, own *results.Benchmark)
+	// Close, if set, is called when Run returns. It removes what the loads have shared.
+	Close func()
 }
 
 // Load is one thing that is done to each of some servers.

@@ -27,6 +27,9 @@ type run struct {
 // Run measures a benchmark. The results come with ErrFailed, and with the context's error as far
 // as the run got. With any other error they are nil.
 func Run(ctx context.Context, b Benchmark, o Options) (*results.Run, error) {
+	if b.Close != nil {
+		defer b.Close()
+	}
 	r := &run{
 		benchmark: &b, options: &o, results: &results.Benchmark{Layout: b.Layout},
 		began: time.Now(), givenUp: map[results.Key]bool{},

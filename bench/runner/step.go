@@ -25,7 +25,11 @@ func stolenSince(before load.Ticks) float64 {
 
 // Measure plays a step that can be repeated, as Step does, and records its values.
 func (t *Trial) Measure(load string, step func() ([]results.Value, error)) error {
-	values, err := Step(t, load, func(func() float64) ([]results.Value, error) { return step() }, nil)
+	name := load
+	if len(t.load.Servers) > 1 {
+		name = t.Spec.Name + "-" + load
+	}
+	values, err := Step(t, name, func(func() float64) ([]results.Value, error) { return step() }, nil)
 	if err == nil {
 		t.Record(load, values...)
 	}
