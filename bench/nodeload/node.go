@@ -70,6 +70,7 @@ func newNode(ctx context.Context) (*node, error) {
 		Host: host, Relay: listening{}, Server: server, Input: budget, Sources: []report.Source{n.source}, Files: &watch.Watcher{},
 		Responses: func() map[admin.Response]int64 { return nil }, Listeners: func() admin.Listeners { return admin.Listeners{} },
 		Drain: func() admin.Drain { return admin.Drain{} }, MemoryUse: func() admin.Memory { return admin.Memory{} },
+		Storage: func() admin.Storage { return admin.Storage{} },
 	})
 	return n, nil
 }
