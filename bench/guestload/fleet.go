@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/scenario"
 )
 
 // The kinds of events.
@@ -40,7 +39,7 @@ type cast struct {
 func newCast() *cast {
 	c := new(cast)
 	for fleet := range fleets {
-		c.upgrades[fleet] = scenario.Upgrade("/socket", token(fleet))
+		c.upgrades[fleet] = load.Upgrade("/socket", token(fleet))
 	}
 	return c
 }
@@ -48,7 +47,7 @@ func newCast() *cast {
 func (c *cast) agent(i int) load.Member {
 	return load.Member{
 		Request:   c.upgrades[i/agentsPerFleet],
-		After:     scenario.AppendMessage(nil, `{"type":"hello","versions":["0.1"],"role":"emitter"}`),
+		After:     load.Messages(`{"type":"hello","versions":["0.1"],"role":"emitter"}`),
 		Ready:     `"hello"`,
 		From:      int32(i),
 		Publishes: true,
@@ -81,8 +80,8 @@ func (c *cast) consumer(i int) load.Member {
 		m.Categories = 1 << categoryQuestion
 		filter = `"type":"attention.requested"`
 	}
-	m.After = scenario.AppendMessage(nil, `{"type":"hello","versions":["0.1"],"role":"consumer"}`)
-	m.After = scenario.AppendMessage(m.After, `{"type":"subscribe","id":"a","filter":{`+filter+`}}`)
+	m.After = load.Messages(`{"type":"hello","versions":["0.1"],"role":"consumer"}`)
+	m.After = load.AppendMessage(m.After, `{"type":"subscribe","id":"a","filter":{`+filter+`}}`)
 	return m
 }
 
@@ -114,5 +113,5 @@ func (c *cast) appendEvent(dst []byte, number int, cue load.Cue) []byte {
 	text := fmt.Sprintf(`{"aep":"0.1","id":"bench-%010d","time":"2026-01-01T00:00:00Z","source":"aep://guest/agent","agent":"a","session":"s%04d","seq":%d,%s}`,
 		load.Mark(number), cue.Source, c.seq[cue.Source], rest)
 	c.seq[cue.Source]++
-	return scenario.AppendMessage(dst, text)
+	return load.AppendMessage(dst, text)
 }

@@ -3,6 +3,9 @@ package guestload
 import (
 	"fmt"
 	"time"
+
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 const (
@@ -23,6 +26,9 @@ const (
 	instructionsPerNanosecond = 8
 )
 
+// Quick are the sizes of a smoke test.
+var Quick = []int{sizeStep}
+
 // Form is one relay, whose consumers grow through rising sizes.
 type Form struct {
 	TLS   bool
@@ -34,7 +40,7 @@ func (f Form) Check() error {
 	previous := 0
 	for _, size := range f.Sizes {
 		if size <= previous || size%sizeStep != 0 || size > maxSize {
-			return fmt.Errorf("sizes must be rising multiples of %d, at most %d, not %d", sizeStep, maxSize, size)
+			return fmt.Errorf("%w: sizes must be rising multiples of %d, at most %d, not %d", runner.ErrOptions, sizeStep, maxSize, size)
 		}
 		previous = size
 	}
@@ -43,12 +49,15 @@ func (f Form) Check() error {
 
 func (f Form) largest() int { return f.Sizes[len(f.Sizes)-1] }
 
-func (f Form) title() string {
+func (f Form) name() string {
 	if f.TLS {
-		return "With TLS"
+		return "with TLS"
 	}
-	return "Without TLS"
+	return "without TLS"
 }
+
+// load names one size in the results.
+func (f Form) load(size int) string { return fmt.Sprint(size, " ", f.name()) }
 
 // memoryMiB is what the guest needs for both ends of every connection.
 func (f Form) memoryMiB() int {
@@ -63,17 +72,8 @@ func (f Form) memoryMiB() int {
 // connection takes up to 25 us to close.
 func (f Form) drain() time.Duration { return time.Duration(f.largest()) * 25 * time.Microsecond }
 
-// step is the result at one size. Costs are the relay's instructions.
+// step is what the guest reports of one size. The shutdown is a second step of the largest.
 type step struct {
 	Consumers int
-
-	// Bytes, without those of the relay before its first connection.
-	Resident, Peak, Heap int64
-	Slab                 int64 // the kernel's, for both ends
-
-	SetUp                      float64 // for each new consumer
-	Flow, Question             float64 // for each delivery
-	Deliveries                 int64   // all that were expected
-	MetricsPage, ConsumersPage float64 // for each consumer, of /metrics and /consumers
-	Shutdown                   float64 // for each consumer; only at the largest size
+	Values    []results.Value
 }

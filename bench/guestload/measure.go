@@ -14,8 +14,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
 	"github.com/sluice-relay/sluice/internal/testrig/testcert"
 )
@@ -29,9 +30,9 @@ const (
 // node is a relay and its clients.
 type node struct {
 	cmd     *exec.Cmd
-	relay   *process.Relay
+	relay   *server.Server
 	crowds  crowds
-	empty   step // the memory before the first consumer
+	empty   memory // before the first consumer
 	console io.Writer
 }
 
@@ -52,27 +53,28 @@ func Measure(ctx context.Context, path string, f Form, console io.Writer) error 
 	if err := n.crowds.connectAgents(ctx); err != nil {
 		return fmt.Errorf("agents: %w", err)
 	}
-	if err := n.readMemory(&n.empty); err != nil {
+	n.empty, err = n.readMemory()
+	if err != nil {
 		return err
 	}
-	var s step
 	for _, size := range f.Sizes {
-		s, err = n.measure(ctx, size)
+		values, err := n.measure(ctx, size)
 		if err != nil {
 			return fmt.Errorf("%d consumers: %w", size, err)
 		}
-		n.print(s)
+		n.print(values...)
 	}
-	s.Shutdown, err = n.shutDown(ctx)
+	cost, err := n.shutDown(ctx)
 	if err != nil {
 		return fmt.Errorf("shutdown: %w", err)
 	}
-	n.print(s)
+	n.print(shutdown.Of(cost))
 	_, err = fmt.Fprintln(console, passedLine)
 	return err
 }
 
-// start starts the relay on files in dir.
+// start starts the relay on files in dir. Package server cannot: the log has to reach the
+// console, and the cost of a shutdown is known only from the state of the ended process.
 func start(path, dir string, f Form, console io.Writer) (*node, error) {
 	access := filepath.Join(dir, "access.toml")
 	if err := os.WriteFile(access, accessFile(), 0o600); err != nil {
@@ -104,21 +106,21 @@ func start(path, dir string, f Form, console io.Writer) (*node, error) {
 	if f.TLS {
 		options.Addr = relay.TLSAddr
 	}
-	return &node{cmd: cmd, relay: relay, crowds: crowds{options: options, cast: newCast()}, console: console}, nil
+	return &node{cmd: cmd, relay: &server.Server{Relay: *relay}, crowds: crowds{options: options, cast: newCast()}, console: console}, nil
 }
 
-func (n *node) print(s step) {
-	text, _ := json.Marshal(s)
+func (n *node) print(values ...results.Value) {
+	text, _ := json.Marshal(step{n.crowds.consumers, values})
 	_, _ = fmt.Fprintf(n.console, "%s%s\n", stepPrefix, text)
 }
 
 // measure grows the consumers to a size, and measures that.
-func (n *node) measure(ctx context.Context, size int) (s step, err error) {
-	s.Consumers = size
+func (n *node) measure(ctx context.Context, size int) (values []results.Value, err error) {
+	var total int64
 	publish := func(cues []load.Cue) work {
 		return func() (int64, error) {
 			deliveries, err := n.crowds.publish(ctx, cues, 0)
-			s.Deliveries += deliveries
+			total += deliveries
 			return deliveries, err
 		}
 	}
@@ -130,29 +132,28 @@ func (n *node) measure(ctx context.Context, size int) (s step, err error) {
 	}
 	// Short work is tried twice, because a garbage collection may fall into it.
 	for _, part := range []struct {
-		name  string
-		cost  *float64
-		tries int
-		work  work
+		measure results.Measure
+		tries   int
+		work    work
 	}{
-		{"set-up", &s.SetUp, 1, func() (int64, error) { return n.grow(ctx, size) }},
-		{"flow", &s.Flow, 1, publish(flow())},
-		{"questions", &s.Question, 2, publish(questions())},
-		{"/metrics", &s.MetricsPage, 2, page("/metrics")},
-		{"/consumers", &s.ConsumersPage, 2, page("/consumers")},
+		{setUp, 1, func() (int64, error) { return n.grow(ctx, size) }},
+		{flowCost, 1, publish(flow())},
+		{questionCost, 2, publish(questions())},
+		{metricsPage, 2, page("/metrics")},
+		{consumersPage, 2, page("/consumers")},
 	} {
-		*part.cost, err = n.cheapest(part.tries, part.work)
+		cost, err := n.cheapest(part.tries, part.work)
 		if err != nil {
-			return s, fmt.Errorf("%s: %w", part.name, err)
+			return nil, fmt.Errorf("%s: %w", part.measure.Name, err)
 		}
-		_, _ = fmt.Fprintf(n.console, "%s: %.0f instructions each\n", part.name, *part.cost)
+		values = append(values, part.measure.Of(cost))
+		_, _ = fmt.Fprintf(n.console, "%s: %.0f instructions\n", part.measure.Name, cost)
 	}
-	err = n.readMemory(&s)
-	s.Resident -= n.empty.Resident
-	s.Peak -= n.empty.Resident
-	s.Heap -= n.empty.Heap
-	s.Slab -= n.empty.Slab
-	return s, err
+	now, err := n.readMemory()
+	each := func(bytes int64) float64 { return float64(bytes) / float64(size) }
+	return append(values, delivered.Of(float64(total)),
+		resident.Of(each(now.resident-n.empty.resident)), peak.Of(each(now.peak-n.empty.resident)),
+		heap.Of(each(now.heap-n.empty.heap)), slab.Of(each(now.slab-n.empty.slab)/2)), err
 }
 
 // work does something, and returns how many things share its cost.
@@ -163,7 +164,7 @@ func (n *node) cheapest(tries int, w work) (float64, error) {
 	least := math.Inf(1)
 	for range tries {
 		var count int64
-		cpu, err := harness.CPUDuring(n.relay.PID(), func() (err error) {
+		cpu, err := n.relay.CPUDuring(func() (err error) {
 			count, err = w()
 			return err
 		})
@@ -191,28 +192,31 @@ func (n *node) grow(ctx context.Context, size int) (int64, error) {
 	return int64(size - before), nil
 }
 
-// readMemory fills in the memory of s. It ends with a garbage collection.
-func (n *node) readMemory(s *step) (err error) {
-	s.Resident, s.Peak, err = n.relay.Memory()
+// memory is in bytes. slab is the kernel's, for both ends of all connections.
+type memory struct{ resident, peak, heap, slab int64 }
+
+// readMemory ends with a garbage collection.
+func (n *node) readMemory() (m memory, err error) {
+	m.resident, m.peak, err = n.relay.Memory()
 	if err != nil {
-		return err
+		return m, err
 	}
-	s.Slab, err = slabBytes()
+	m.slab, err = slabBytes()
 	if err != nil {
-		return err
+		return m, err
 	}
 	if err := n.relay.Collect(); err != nil {
-		return err
+		return m, err
 	}
-	heap, err := n.relay.Metric("go_memstats_heap_alloc_bytes")
-	s.Heap = int64(heap)
-	return err
+	live, err := n.relay.Metric("go_memstats_heap_alloc_bytes")
+	m.heap = int64(live)
+	return m, err
 }
 
 // shutDown returns the instructions that each consumer adds to a shutdown. It
 // fails unless the relay closed all connections in time, and logged no error.
 func (n *node) shutDown(ctx context.Context) (float64, error) {
-	before, err := load.CPUTime(n.relay.PID())
+	before, err := n.relay.CPUTime()
 	if err != nil {
 		return 0, err
 	}
@@ -230,8 +234,8 @@ func (n *node) shutDown(ctx context.Context) (float64, error) {
 	if err := errors.Join(err, <-stopped); err != nil {
 		return 0, err
 	}
-	if lines := n.relay.Problems(); len(lines) > 0 {
-		return 0, fmt.Errorf("the relay logs: %s", lines[0])
+	if err := n.relay.CheckLog(); err != nil {
+		return 0, err
 	}
 	state := n.cmd.ProcessState
 	return instructionsEach(state.UserTime()+state.SystemTime()-before, int64(n.crowds.consumers)), nil

@@ -1,14 +1,16 @@
 package guestload
 
 import (
-	"bytes"
-	"io"
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
@@ -31,38 +33,67 @@ func TestMeasureReportsThroughTheConsole(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer console.Close()
-	tab := &table{form: Form{TLS: true, Sizes: []int{sizeStep}}}
-	err = Measure(t.Context(), self, tab.form, console)
+	form := Form{TLS: true, Sizes: []int{sizeStep}}
+	err = Measure(t.Context(), self, form, console)
 	text, _ := os.ReadFile(console.Name())
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
-	take := func(s step) error {
-		tab.add(s)
-		return nil
-	}
-	if err := readConsole(bytes.NewReader(text), io.Discard, take); err != nil {
+	report, _, err := replay(t, form, string(text))
+	if err != nil {
 		t.Fatal(err)
 	}
 	// In each fleet, 200 deliveries of routine events and 26 of each question.
-	report := string(tab.appendMarkdown(nil))
-	if !strings.Contains(report, "| deliveries, none lost | 5,040 |\n") || strings.Contains(report, "|  |") {
-		t.Errorf("the report is not complete:\n%s", report)
+	if !strings.Contains(report, "| deliveries, none lost | 5,040 |\n") {
+		t.Errorf("the deliveries are wrong:\n%s", report)
+	}
+	for _, m := range shown {
+		if !strings.Contains(report, "| "+m.Name+" | ") {
+			t.Errorf("no row for %q:\n%s", m.Name, report)
+		}
 	}
 }
 
-func TestEndedGuestKeepsItsFinishedSizes(t *testing.T) {
-	console := "booting\r\nstep: {\"Consumers\":2000,\"SetUp\":170000}\r\n4000 consumers are connected\r\n"
-	tab := &table{form: Form{Sizes: []int{2000, 4000}}}
-	err := readConsole(strings.NewReader(console), io.Discard, func(s step) error {
-		tab.add(s)
+// replay runs the host's side with an emulator that only prints a console. It returns the report,
+// and how often the results were saved.
+func replay(t *testing.T, f Form, console string) (report string, saves int, err error) {
+	t.Helper()
+	dir := t.TempDir()
+	m := Machine{QEMU: filepath.Join(dir, "qemu")}
+	err = errors.Join(
+		os.WriteFile(m.QEMU, []byte("#!/bin/sh\nexec cat \"$0.console\"\n"), 0o700),
+		os.WriteFile(m.QEMU+".console", []byte(console), 0o600),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.image = func(context.Context, string, Form) (string, error) { return "none", nil }
+	b := m.Benchmark([]Form{f, {TLS: !f.TLS}}, func(*results.Benchmark) error {
+		saves++
 		return nil
 	})
-	if err == nil {
-		t.Error("a guest that did not pass is no error")
+	run, err := runner.Run(t.Context(), b, runner.Options{})
+	return run.Markdown(), saves, err
+}
+
+// consoleOf returns the lines of steps, as a serial console ends them.
+func consoleOf(steps ...step) string {
+	var text strings.Builder
+	n := &node{console: &text}
+	for _, s := range steps {
+		n.crowds.consumers = s.Consumers
+		n.print(s.Values...)
 	}
-	report := string(tab.appendMarkdown(nil))
-	for _, want := range []string{"| set-up, each | 170.0k |\n", "did not reach its end, a shutdown with 4,000"} {
+	return strings.ReplaceAll(text.String(), "\n", "\r\n")
+}
+
+func TestEndedGuestKeepsItsFinishedSizes(t *testing.T) {
+	console := "booting\r\n" + consoleOf(step{2000, []results.Value{setUp.Of(170_000)}}) + "4000 consumers are connected\r\n"
+	report, saves, err := replay(t, Form{Sizes: []int{2000, 4000}}, console)
+	if !errors.Is(err, runner.ErrFailed) || saves != 1 {
+		t.Errorf("a guest that did not pass: %v, saved %d times", err, saves)
+	}
+	for _, want := range []string{"| 2000 without TLS |", "| 170,000 |\n", "the guest ended early"} {
 		if !strings.Contains(report, want) {
 			t.Errorf("no %q in\n%s", want, report)
 		}
@@ -70,10 +101,14 @@ func TestEndedGuestKeepsItsFinishedSizes(t *testing.T) {
 }
 
 func TestGrowthFasterThanLinearFails(t *testing.T) {
-	tab := &table{steps: []step{{Consumers: 2000, SetUp: 100, Flow: 10}, {Consumers: 4000, SetUp: 140, Flow: 20}}}
-	const want = "Without TLS: steady flow, each delivery: 2.0 times as much at 4000 consumers as at 2000"
-	if err := tab.checkGrowth(); err == nil || err.Error() != want {
-		t.Errorf("got %v, want %s", err, want)
+	console := consoleOf(
+		step{2000, []results.Value{setUp.Of(100), flowCost.Of(10)}},
+		step{4000, []results.Value{setUp.Of(140), flowCost.Of(20)}},
+	)
+	_, saves, err := replay(t, Form{Sizes: []int{2000, 4000}}, console+passedLine+"\r\n")
+	const want = "without TLS, guest: steady flow, each delivery: 2.0 times as much at 4000 consumers as at 2000"
+	if err == nil || !strings.HasSuffix(err.Error(), want) || saves != 2 {
+		t.Errorf("got %v after %d saves, want %s", err, saves, want)
 	}
 }
 

@@ -9,16 +9,19 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
+
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 // Machine names the files that make a guest.
 type Machine struct {
 	QEMU, Kernel, Busybox string
 	Relay, Self           string // sluice and sluicebench
+
+	// image replaces writeImage in tests, which have no static programs.
+	image func(ctx context.Context, dir string, f Form) (string, error)
 }
 
 // kernelOptions turn off what only costs time under emulation. The guest has no
@@ -33,38 +36,17 @@ var kernelOptions = []string{
 	"tsc=reliable", "no_timer_check",
 }
 
-// Run boots a guest for each form that has sizes. It calls save with the whole
-// report whenever that has grown, and copies the guests' consoles to progress. It
-// fails if a guest does, or if a cost grows faster than linearly.
-func (m Machine) Run(ctx context.Context, forms []Form, save func(report []byte) error, progress io.Writer) error {
-	r := &results{kernel: strings.TrimPrefix(filepath.Base(m.Kernel), "vmlinuz-")}
-	var faults []error
-	for _, f := range forms {
-		if len(f.Sizes) == 0 {
-			continue
-		}
-		t := &table{form: f}
-		r.tables = append(r.tables, t)
-		err := m.boot(ctx, f, progress, func(s step) error {
-			t.add(s)
-			return save(r.markdown())
-		})
-		if err != nil {
-			return fmt.Errorf("%s: %w", f.title(), err)
-		}
-		faults = append(faults, t.checkGrowth())
-	}
-	return errors.Join(faults...)
-}
-
 // boot runs one guest to its end.
-func (m Machine) boot(ctx context.Context, f Form, progress io.Writer, take func(step) error) error {
+func (m Machine) boot(ctx context.Context, t *runner.Trial, f Form, take func(step) error) error {
 	dir, err := os.MkdirTemp("", "sluicebench")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	image, err := m.writeImage(ctx, dir, f)
+	if m.image == nil {
+		m.image = m.writeImage
+	}
+	image, err := m.image(ctx, dir, f)
 	if err != nil {
 		return err
 	}
@@ -82,20 +64,19 @@ func (m Machine) boot(ctx context.Context, f Form, progress io.Writer, take func
 	if err := qemu.Start(); err != nil {
 		return err
 	}
-	_, _ = fmt.Fprintf(progress, "%s: booting a guest of %d MiB\n", f.title(), f.memoryMiB())
-	err = readConsole(console, progress, take)
+	t.Logf("%s: booting with %d MiB", f.name(), f.memoryMiB())
+	err = readConsole(console, t.Logf, take)
 	cancel()
 	_ = qemu.Wait() // the console has the verdict
 	return err
 }
 
 // readConsole passes on each step, until the guest says that it has passed.
-func readConsole(console io.Reader, progress io.Writer, take func(step) error) error {
-	began := time.Now()
+func readConsole(console io.Reader, logf func(string, ...any), take func(step) error) error {
 	lines := bufio.NewScanner(console)
 	for lines.Scan() {
 		line := lines.Text()
-		_, _ = fmt.Fprintf(progress, "%5.0f s  %s\n", time.Since(began).Seconds(), line)
+		logf("%s", line)
 		if line == passedLine {
 			return nil
 		}

@@ -8,6 +8,6 @@
 // skips the time in between. Turns are timed by their thread's CPU clock, which
 // other processes do not advance. It includes the collector's assists.
 //
-// Thread rule: Run uses the calling goroutine as the loop. Heap and collector
-// are the process's, so nothing else should run in it.
+// Thread rule: the runner's goroutine is the loop. Heap and collector are the
+// process's, so nothing else should run in it.
 package nodeload

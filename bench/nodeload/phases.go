@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluice-relay/sluice/bench/results"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
@@ -45,33 +47,29 @@ var phases = []struct {
 	{"shutdown", (*trial).shutDown},
 }
 
-// result is what was measured with one number of consumers.
-type result struct {
-	consumers  int
-	heapBytes  int64         // of all consumers
-	collection time.Duration // CPU time of one, with all consumers connected
-	// The shares of a core that an idle node needs.
-	idleLoop, idleCollector float64
-	phases                  []cost
-}
-
 // trial is one run of the phases.
 type trial struct {
 	*node
 	audience
-	result result
-	seq    uint64 // of the last round of events
-	cursor string // after that round
+	values []results.Value
+
+	heapBytes  int64         // of all consumers
+	collection time.Duration // CPU time of one, with all consumers connected
+	seq        uint64        // of the last round of events
+	cursor     string        // after that round
 }
 
-func measure(ctx context.Context, consumers int) (result, error) {
+// measure takes a new node through all phases.
+func measure(ctx context.Context, consumers int) ([]results.Value, error) {
 	runtime.LockOSThread() // for its CPU clock
 	defer runtime.UnlockOSThread()
+	// The collector here is the relay's, so it must not have the setting of a benchmark's client.
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	n, err := newNode(ctx)
 	if err != nil {
-		return result{}, err
+		return nil, err
 	}
-	t := &trial{node: n, audience: audience{node: n, consumers: make([]consumer, consumers)}, result: result{consumers: consumers}}
+	t := &trial{node: n, audience: audience{node: n, consumers: make([]consumer, consumers)}}
 	for _, p := range phases {
 		t.spent = cost{}
 		t.subscribed = 0
@@ -80,11 +78,11 @@ func measure(ctx context.Context, consumers int) (result, error) {
 		t.closes = 0
 		err := p.run(t)
 		if err := cmp.Or(ctx.Err(), err, expect("panics", int(t.loop.Panics()), 0)); err != nil {
-			return result{}, fmt.Errorf("%d consumers, %s: %w", consumers, p.name, err)
+			return nil, fmt.Errorf("%s: %w", p.name, err)
 		}
-		t.result.phases = append(t.result.phases, t.spent)
+		t.values = append(t.values, totalOf(p.name).Time(t.spent.total), longestOf(p.name).Time(t.spent.longest))
 	}
-	return t.result, nil
+	return t.values, nil
 }
 
 func expect(what string, got, want int) error {
@@ -115,7 +113,8 @@ func (t *trial) connect() error {
 	t.arrive()
 	collect()
 	heapBytes, took := collect()
-	t.result.heapBytes, t.result.collection = heapBytes-ownBytes, max(took-ownTime, 0)
+	t.heapBytes, t.collection = heapBytes-ownBytes, max(took-ownTime, 0)
+	t.values = append(t.values, heapEach.Of(float64(t.heapBytes/int64(len(t.consumers)))))
 	return expect("subscriptions", t.subscribed, len(t.consumers))
 }
 
@@ -126,11 +125,11 @@ func (t *trial) arrive() {
 
 // idle derives the collector's share from how soon the garbage doubles the heap.
 func (t *trial) idle() error {
-	r, before := &t.result, memory().TotalAlloc
+	before := memory().TotalAlloc
 	t.pass(heartbeat + time.Second/10)
 	garbage := float64(memory().TotalAlloc-before) / heartbeat.Seconds()
-	r.idleLoop = t.spent.total.Seconds() / heartbeat.Seconds()
-	r.idleCollector = r.collection.Seconds() * max(garbage/float64(r.heapBytes), 1/forcedCollection.Seconds())
+	collections := max(garbage/float64(t.heapBytes), 1/forcedCollection.Seconds()) // each second
+	t.values = append(t.values, idleLoop.Of(float64(t.spent.total)/heartbeat.Seconds()), idleCollector.Of(float64(t.collection)*collections))
 	return expect("pings", min(t.pings, len(t.consumers)), len(t.consumers))
 }
 

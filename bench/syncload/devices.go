@@ -1,9 +1,9 @@
 package syncload
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -12,7 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	syncdevice "github.com/sluice-relay/sluice/internal/sync/device"
 )
@@ -23,6 +24,12 @@ const rowBytes = 200
 
 // benchDevice is the device that seals what the others fetch.
 const benchDevice = "bench"
+
+// The names of the two ways to fetch all rows.
+const (
+	barePull  = "pull and decrypt only"
+	firstSync = "first sync"
+)
 
 // owner holds the identity that the benchmark's events are sealed with.
 type owner struct {
@@ -63,7 +70,7 @@ func (o owner) sealed(first, count int) ([][]byte, error) {
 
 // fill pushes sealed events for the owner.
 func (o owner) fill(ctx context.Context, addr string, events int) error {
-	return o.each(ctx, addr, func(d *device) error {
+	return single(ctx, addr, o.identity.RelayAuth, func(d *device) error {
 		var body, buf []byte
 		for n := 0; n < events; n += 1000 {
 			list, err := o.sealed(n, min(1000, events-n))
@@ -85,42 +92,17 @@ func (o owner) fill(ctx context.Context, addr string, events int) error {
 	})
 }
 
-// each runs f on a connection with the owner's token.
-func (o owner) each(ctx context.Context, addr string, f func(*device) error) error {
-	return each(ctx, addr, 1, func(int) string { return o.identity.RelayAuth }, func(_ int, d *device) error { return f(d) })
+// open decrypts and discards an event.
+func (o owner) open(event []byte) error {
+	_, _, _, err := o.identity.OpenPayload(event)
+	return err
 }
 
 // bare pulls, decrypts and discards all events. This is the lower bound for a
 // device with one connection.
 func (o owner) bare(ctx context.Context, addr string) (events int, err error) {
-	err = o.each(ctx, addr, func(d *device) error {
-		var buf []byte
-		for cursor := ""; ctx.Err() == nil; {
-			var err error
-			if buf, err = d.do("GET", "/v1/events?ownerId="+o.identity.OwnerID+"&limit=1000&after="+cursor, nil, buf); err != nil {
-				return err
-			}
-			var page struct {
-				Events     []json.RawMessage
-				NextCursor string
-			}
-			if err := json.Unmarshal(buf, &page); err != nil {
-				return err
-			}
-			for _, e := range page.Events {
-				if _, _, _, err := o.identity.OpenPayload(e); err != nil {
-					return err
-				}
-			}
-			events += len(page.Events)
-			if len(page.Events) == 0 {
-				return nil
-			}
-			cursor = page.NextCursor
-		}
-		return ctx.Err()
-	})
-	return events, err
+	p, err := pull(ctx, addr, o.identity.OwnerID, o.identity.RelayAuth, o.open)
+	return p.events, err
 }
 
 // firstSync makes a device of the owner with an empty store and syncs it.
@@ -145,30 +127,34 @@ func (o owner) firstSync(ctx context.Context, addr string) (rows int, err error)
 	return int(status.Rows), err
 }
 
-// sealing returns events per second: sealed on one core, opened on one core,
-// and opened on all cores.
-func (o owner) sealing(d time.Duration) (seal, open, openAll float64, err error) {
+// encryption measures how fast this process seals and opens events.
+func (z Sizes) encryption(ctx context.Context, t *runner.Trial) error {
+	o, err := newOwner()
+	if err != nil {
+		return err
+	}
 	list, err := o.sealed(0, 1000)
 	if err != nil {
-		return 0, 0, 0, err
-	}
-	opens := func(i int) error {
-		_, _, _, err := o.identity.OpenPayload(list[i%len(list)])
 		return err
 	}
 	var buf []byte
-	seal, err = rate(d, 1, func(i int) error {
+	seal := func(i int) (err error) {
 		p := payload(i)
 		buf, err = o.identity.Seal(buf[:0], &p, benchDevice, time.UnixMilli(1_700_000_000_000), rand.Reader)
 		return err
-	})
-	if err == nil {
-		open, err = rate(d, 1, opens)
 	}
-	if err == nil {
-		openAll, err = rate(d, runtime.GOMAXPROCS(0), opens)
+	open := func(i int) error { return o.open(list[i%len(list)]) }
+	measure := func(name string, goroutines int, f func(int) error) error {
+		return t.Measure(name, func() ([]results.Value, error) {
+			perSecond, err := rate(z.Push/4, goroutines, f)
+			return []results.Value{results.EventsPerSecond.Of(perSecond)}, cmp.Or(err, ctx.Err())
+		})
 	}
-	return seal, open, openAll, err
+	return errors.Join(
+		measure("encrypt on one core", 1, seal),
+		measure("decrypt on one core", 1, open),
+		measure("decrypt on all cores", runtime.GOMAXPROCS(0), open),
+	)
 }
 
 // rate calls f from concurrent goroutines and returns calls per second.
@@ -193,58 +179,23 @@ func rate(d time.Duration, goroutines int, f func(i int) error) (float64, error)
 	return float64(sum) / took, errors.Join(errs...)
 }
 
-// devices measures sealing and opening, and compares a first sync with only
-// pulling and opening.
-func (s *suite) devices(ctx context.Context) error {
+// firstSyncs fills a relay, on which each round compares a first sync with only pulling and opening.
+func (z Sizes) firstSyncs(ctx context.Context, t *runner.Trial) (runner.Play, error) {
 	o, err := newOwner()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var seal, open, openAll, bare, first, ratio []float64
-	err = s.with(0, func(r *harness.Relay) error {
-		if err := o.fill(ctx, r.Addr, s.o.Events); err != nil {
-			return err
-		}
-		for round := range s.o.Rounds {
-			sealed, opened, all, err := o.sealing(s.o.Push / 4)
-			if err != nil {
-				return err
-			}
-			seal = append(seal, sealed)
-			open = append(open, opened)
-			openAll = append(openAll, all)
-			pulled, err := s.timed(&bare, func() (int, error) { return o.bare(ctx, r.Addr) })
-			if err != nil {
-				return err
-			}
-			rows, err := s.timed(&first, func() (int, error) { return o.firstSync(ctx, r.Addr) })
-			if err != nil {
-				return err
-			}
-			if pulled != s.o.Events || rows != s.o.Events {
-				return fmt.Errorf("%w: %d events and %d rows of %d", errStatus, pulled, rows, s.o.Events)
-			}
-			ratio = append(ratio, first[round]/bare[round])
-		}
-		return nil
-	})
-	if err != nil {
-		return err
+	if err := o.fill(ctx, t.Server.Addr, z.Events); err != nil {
+		return nil, err
 	}
-	name := fmt.Sprintf("events of rows of %d bytes", rowBytes)
-	s.Add(name, "encrypted per second on one core", "%.0f", harness.Median(seal))
-	s.Add(name, "decrypted per second on one core; on all cores", "%.0f; %.0f", harness.Median(open), harness.Median(openAll))
-	name = fmt.Sprintf("first sync of %d rows", s.o.Events)
-	s.Add(name, "pull and decrypt only", "%.2f s", harness.Median(bare))
-	s.Add(name, "a device with an empty store", "%.2f s", harness.Median(first))
-	s.Add(name, "per-round ratio", "%.2f", harness.Median(ratio))
-	return nil
-}
-
-// timed runs f and appends how long it took, in seconds.
-func (s *suite) timed(took *[]float64, f func() (int, error)) (int, error) {
-	began := time.Now()
-	n, err := f()
-	*took = append(*took, time.Since(began).Seconds())
-	return n, err
+	return func(ctx context.Context) error {
+		measure := func(name string, fetch func(context.Context, string) (int, error)) error {
+			return t.Measure(name, func() ([]results.Value, error) {
+				began := time.Now()
+				rows, err := fetch(ctx, t.Server.Addr)
+				return []results.Value{elapsed.Time(time.Since(began))}, cmp.Or(err, expect(rows, z.Events))
+			})
+		}
+		return errors.Join(measure(barePull, o.bare), measure(firstSync, o.firstSync))
+	}, nil
 }

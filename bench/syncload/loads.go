@@ -12,8 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/server"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -22,6 +23,9 @@ const (
 	eventBytes = 1 << 10
 	blobBytes  = 256 << 10
 	blobConns  = 8
+
+	// puller is the owner whose events are pulled.
+	puller = "puller"
 )
 
 // each runs f concurrently for n devices, each with its own connection, and
@@ -41,6 +45,11 @@ func each(ctx context.Context, addr string, n int, owner func(int) string, f fun
 	}
 	group.Wait()
 	return errors.Join(errs...)
+}
+
+// single is each for one device.
+func single(ctx context.Context, addr, owner string, f func(*device) error) error {
+	return each(ctx, addr, 1, func(int) string { return owner }, func(_ int, d *device) error { return f(d) })
 }
 
 func ownerOf(prefix string) func(int) string {
@@ -76,7 +85,7 @@ func push(ctx context.Context, addr, prefix string, batch int, d time.Duration) 
 
 // fill pushes events for one owner.
 func fill(ctx context.Context, addr, owner string, events int) error {
-	return each(ctx, addr, 1, func(int) string { return owner }, func(_ int, d *device) error {
+	return single(ctx, addr, owner, func(d *device) error {
 		var body, buf []byte
 		var err error
 		for n := 0; n < events; n += 1000 {
@@ -89,18 +98,23 @@ func fill(ctx context.Context, addr, owner string, events int) error {
 	})
 }
 
-// pull reads all events of an owner in pages. It returns how many there were,
-// their bytes, and the latencies of the pages.
-func pull(ctx context.Context, addr, owner string) (events int, bytes int64, h load.Histogram, err error) {
-	err = each(ctx, addr, 1, func(int) string { return owner }, func(_ int, d *device) error {
+// pulled is the result of a pull.
+type pulled struct {
+	events, bytes int
+	pages         load.Histogram // their latencies
+}
+
+// pull reads all events of an owner in pages, and passes each to take unless that is nil.
+func pull(ctx context.Context, addr, owner, token string, take func(event []byte) error) (p pulled, err error) {
+	err = single(ctx, addr, token, func(d *device) (err error) {
 		var buf []byte
 		for cursor := ""; ctx.Err() == nil; {
 			at := time.Now()
-			var err error
-			if buf, err = d.do("GET", "/v1/events?ownerId="+owner+"&limit=1000&after="+cursor, nil, buf); err != nil {
+			buf, err = d.do("GET", "/v1/events?ownerId="+owner+"&limit=1000&after="+cursor, nil, buf)
+			if err != nil {
 				return err
 			}
-			h.Record(time.Since(at))
+			p.pages.Record(time.Since(at))
 			var page struct {
 				Events     []json.RawMessage
 				NextCursor string
@@ -108,16 +122,21 @@ func pull(ctx context.Context, addr, owner string) (events int, bytes int64, h l
 			if err := json.Unmarshal(buf, &page); err != nil {
 				return err
 			}
-			events += len(page.Events)
-			bytes += int64(len(buf))
+			p.events += len(page.Events)
+			p.bytes += len(buf)
 			if len(page.Events) == 0 {
 				return nil
+			}
+			for i := 0; take != nil && i < len(page.Events); i++ {
+				if err := take(page.Events[i]); err != nil {
+					return err
+				}
 			}
 			cursor = page.NextCursor
 		}
 		return ctx.Err()
 	})
-	return events, bytes, h, err
+	return p, err
 }
 
 // blobs stores chunks, or reads them when get is set, and returns chunks per
@@ -150,14 +169,13 @@ func blobs(ctx context.Context, addr string, chunks int, round string, get bool)
 
 // waiting is the result of the long-poll load.
 type waiting struct {
-	devices     int
 	memoryBytes float64 // the relay's resident memory per device
 	wake        load.Histogram
 }
 
 // wait starts long polls for many owners, measures the relay's memory, and
 // wakes all devices with one push per owner.
-func wait(ctx context.Context, r *harness.Relay, devices int) (w waiting, err error) {
+func wait(ctx context.Context, r *server.Server, devices int) (w waiting, err error) {
 	const prefix = "waiting"
 	var open []*device
 	defer func() {
@@ -205,9 +223,24 @@ func wait(ctx context.Context, r *harness.Relay, devices int) (w waiting, err er
 	if err != nil {
 		return w, err
 	}
-	w.devices, w.memoryBytes = devices, float64(after-before)/float64(devices)
+	w.memoryBytes = float64(after-before) / float64(devices)
 	w.wake, err = wakeAll(ctx, r.Addr, prefix, open)
 	return w, err
+}
+
+// settledBytes returns the relay's resident memory once it is stable.
+func settledBytes(ctx context.Context, r *server.Server) (last int64, err error) {
+	for range 20 {
+		if err := client.Pause(ctx, 500*time.Millisecond); err != nil {
+			return 0, err
+		}
+		now, err := r.RSSBytes()
+		if err != nil || max(now-last, last-now) < 64<<10 {
+			return now, err
+		}
+		last = now
+	}
+	return last, nil
 }
 
 // wakeAll pushes one event per owner and returns the devices' wake latencies.

@@ -1,18 +1,17 @@
 package syncload
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
+	"net/url"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // Latency is what a prober saw.
@@ -28,40 +27,29 @@ const probeRate = 200
 // them over SSE. It writes the latencies, from scheduled time to arrival, as
 // JSON.
 func Probe(ctx context.Context, addr string, d time.Duration, out io.Writer) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	session := fmt.Sprint("probe-", time.Now().UnixNano())
-	req, err := http.NewRequestWithContext(ctx, "GET", "http://"+addr+`/stream?filter={"session":"`+session+`"}`, nil)
+	stream, err := relaytest.OpenStream(addr, "/stream?filter="+url.QueryEscape(`{"session":"`+session+`"}`), relaytest.StreamOptions{})
 	if err != nil {
 		return err
 	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = res.Body.Close() }()
-	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("%w: %s", errStatus, res.Status)
+	defer stream.Close()
+	if status := stream.Response.Status; status != http.StatusOK {
+		return fmt.Errorf("%w: status %d", errStatus, status)
 	}
 	total := int(d.Seconds() * probeRate)
 	began := time.Now().Add(100 * time.Millisecond)
 	due := func(n int) time.Time { return began.Add(time.Duration(n) * time.Second / probeRate) }
 	var h load.Histogram
 	read := make(chan error, 1)
-	go func() { read <- readEvents(res.Body, total, func(n int) { h.Record(time.Since(due(n))) }) }()
+	go func() { read <- readEvents(stream.Next, total, func(n int) { h.Record(time.Since(due(n))) }) }()
 	for n := range total {
 		time.Sleep(time.Until(due(n)))
 		if err := publish(ctx, addr, session, n); err != nil {
 			return err
 		}
 	}
-	select {
-	case err := <-read:
-		if err != nil {
-			return err
-		}
-	case <-time.After(answerTime):
-		return errors.New("syncload: events of the prober did not come back")
+	if err := <-read; err != nil {
+		return err
 	}
 	return json.NewEncoder(out).Encode(Latency{h.Quantile(0.5), h.Quantile(0.99), h.Max(), h.Count()})
 }
@@ -69,7 +57,7 @@ func Probe(ctx context.Context, addr string, d time.Duration, out io.Writer) err
 func publish(ctx context.Context, addr, session string, n int) error {
 	body := fmt.Sprintf(`{"aep":"0.1","id":"probe-%d","type":"run.started","time":"2026-01-01T00:00:00Z",`+
 		`"source":"urn:bench:probe","agent":"probe","session":%q,"seq":%d}`, n, session, n)
-	req, err := http.NewRequestWithContext(ctx, "POST", "http://"+addr+"/events", bytes.NewReader([]byte(body)))
+	req, err := http.NewRequestWithContext(ctx, "POST", "http://"+addr+"/events", strings.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -89,26 +77,21 @@ func publish(ctx context.Context, addr, session string, n int) error {
 	return nil
 }
 
-// readEvents calls seen with each event's number until all have arrived.
-func readEvents(in io.Reader, total int, seen func(n int)) error {
-	const mark = `"id":"probe-`
-	lines := bufio.NewReader(in)
-	for got := 0; got < total; {
-		line, err := lines.ReadBytes('\n')
+// readEvents calls seen with each event's number. All must arrive once and in order.
+func readEvents(next func(time.Duration) (relaytest.Block, error), total int, seen func(n int)) error {
+	for n := 0; n < total; {
+		block, err := next(answerTime)
 		if err != nil {
 			return err
 		}
-		i := bytes.Index(line, []byte(mark))
-		if i < 0 || !bytes.HasPrefix(line, []byte("data:")) {
+		if !block.IsEvent() {
 			continue
 		}
-		digits, _, _ := bytes.Cut(line[i+len(mark):], []byte(`"`))
-		n, err := strconv.Atoi(string(digits))
-		if err != nil {
-			return err
+		if !strings.Contains(block.Data, fmt.Sprintf(`"id":"probe-%d"`, n)) {
+			return fmt.Errorf("%w: event %d is due, not %.200s", errStatus, n, block.Data)
 		}
 		seen(n)
-		got++
+		n++
 	}
 	return nil
 }

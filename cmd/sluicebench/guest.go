@@ -8,11 +8,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/bench/guestload"
-	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 const guestHelp = `Boots a Linux guest under QEMU's software emulation, where a process may open a million
@@ -32,48 +34,50 @@ const (
 	flagTLS       = "tls"
 )
 
-func (a *app) guestCommand() *cli.Command {
-	return &cli.Command{
-		Name:        "guest",
-		Usage:       "measure a large node on real sockets, in an emulated guest",
-		Description: guestHelp,
-		Flags: []cli.Flag{
-			relayFlag(), outFlag(),
+func (a *app) guestCommand() *cli.Command { return a.benchmarkCommand(guestEntry()) }
+
+func guestEntry() entry {
+	return entry{
+		name: "guest", usage: "measure a large node on real sockets, in an emulated guest", help: guestHelp,
+		flags: []cli.Flag{
 			&cli.IntSliceFlag{Name: flagTLS, Value: []int{10_000, 50_000}, Usage: "comma-separated `NUMBERS` of consumers with TLS; 0 for none"},
 			&cli.IntSliceFlag{Name: "plain", Value: []int{100_000, 500_000}, Usage: "comma-separated `NUMBERS` of consumers without TLS; 0 for none"},
 			&cli.StringFlag{Name: "qemu", Value: "qemu-system-x86_64", Usage: "`PATH` to the emulator"},
 			&cli.StringFlag{Name: "kernel", DefaultText: debianKernels, Usage: "`PATH` to the guest's kernel"},
 			&cli.StringFlag{Name: "busybox", Value: "busybox", Usage: "`PATH` to a statically linked busybox"},
 		},
-		Action: interruptible(a.runGuest),
+		benchmark: guestBenchmark,
 	}
 }
 
-func (a *app) runGuest(ctx context.Context, cmd *cli.Command) error {
-	forms := []guestload.Form{{TLS: true, Sizes: cmd.IntSlice(flagTLS)}, {Sizes: cmd.IntSlice("plain")}}
-	for i, f := range forms {
+func guestBenchmark(cmd *cli.Command, o *runner.Options) (b runner.Benchmark, err error) {
+	if len(o.Env) > 0 || o.ProfileDir != "" || o.Distance.String() != "" {
+		return b, fmt.Errorf("%w: --env, --profile and the flags of distance do not reach into the guest", runner.ErrOptions)
+	}
+	var forms []guestload.Form
+	for _, flag := range []string{flagTLS, "plain"} {
+		f := guestload.Form{TLS: flag == flagTLS, Sizes: sizes(o, cmd.IntSlice(flag), guestload.Quick)}
+		applyFlag(cmd, flag, cmd.IntSlice, &f.Sizes)
 		if slices.Equal(f.Sizes, []int{0}) {
-			forms[i].Sizes = nil
+			f.Sizes = nil
 		}
-		if err := forms[i].Check(); err != nil {
-			return cmdline.UsageError{Err: err}
+		if err := f.Check(); err != nil {
+			return b, err
 		}
+		forms = append(forms, f)
 	}
 	machine, err := guestMachine(cmd)
 	if err != nil {
-		return err
+		return b, err
 	}
-	dir := cmd.String(flagOut)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	var report []byte
-	failed := machine.Run(ctx, forms, func(text []byte) error {
-		report = text
-		return os.WriteFile(filepath.Join(dir, "guest.md"), text, 0o644)
-	}, a.stderr)
-	_, err = a.stdout.Write(report)
-	return errors.Join(failed, err)
+	began := time.Now()
+	return machine.Benchmark(forms, func(own *results.Benchmark) error {
+		run := results.Run{
+			Format: results.Format, Suite: sizes(o, results.Full, results.Quick), Revision: o.Revision, Machine: results.Describe(),
+			Started: began.UTC(), Took: time.Since(began).Round(time.Second), Benchmarks: []*results.Benchmark{own},
+		}
+		return run.Write(cmd.String(flagOut), own.Name, own.Name)
+	}), nil
 }
 
 // guestMachine finds the files of the guest.
@@ -104,7 +108,7 @@ func (a *app) guestInsideCommand() *cli.Command {
 	return &cli.Command{
 		Name:   guestload.InsideCommand,
 		Hidden: true,
-		Flags:  []cli.Flag{relayFlag(), &cli.BoolFlag{Name: flagTLS}, &cli.IntSliceFlag{Name: "size", Required: true}},
+		Flags:  []cli.Flag{&cli.StringFlag{Name: flagRelay, Value: "bin/sluice"}, &cli.BoolFlag{Name: flagTLS}, &cli.IntSliceFlag{Name: "size", Required: true}},
 		Action: func(ctx context.Context, cmd *cli.Command) error {
 			if err := guestload.Prepare(); err != nil {
 				return err

@@ -3,28 +3,19 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
-	"strconv"
+	"runtime/debug"
 	"time"
-
-	"github.com/sluice-relay/sluice/internal/sync"
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/bench/syncload"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relay/config"
-)
-
-const (
-	syncRelay = "sync-relay"
-	syncProbe = "sync-probe"
-	flagGroup = "group"
-	flagAddr  = "addr"
-	flagFor   = "for"
+	"github.com/sluice-relay/sluice/internal/sync"
 )
 
 const syncHelp = `Measures pushes from 64 owners with and without group commit, a pull of 100,000
@@ -33,38 +24,29 @@ decryption, and a device's first sync of 100,000 rows. Also measures AEP latency
 under sync load. The relay is built into this program and runs in a separate
 process. The report is written to sync.md in the --out directory.`
 
-func (a *app) syncCommand() *cli.Command {
-	return &cli.Command{
-		Name:        "sync",
-		Usage:       "measure the encrypted sync relay",
-		Description: syncHelp,
-		Flags:       []cli.Flag{outFlag(), quickFlag(), roundsFlag()},
-		Action:      a.sheetAction(a.runSync),
-	}
-}
+func (a *app) syncCommand() *cli.Command { return a.benchmarkCommand(syncEntry()) }
 
-func (a *app) runSync(ctx context.Context, cmd *cli.Command, out io.Writer) error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	p := syncload.Program{
-		Path:  self,
-		Relay: func(group int) []string { return []string{syncRelay, "--" + flagGroup, strconv.Itoa(group)} },
-		Probe: func(addr string, d time.Duration) []string {
-			return []string{syncProbe, "--" + flagAddr, addr, "--" + flagFor, d.String()}
+func syncEntry() entry {
+	return entry{
+		name: "sync", usage: "measure the encrypted sync relay", help: syncHelp,
+		flags: []cli.Flag{
+			&cli.StringFlag{Name: flagRelay, DefaultText: "the built-in relay", Usage: "`PATH` to a sluice binary, which runs only with group commit"},
+		},
+		benchmark: func(_ *cli.Command, o *runner.Options) (runner.Benchmark, error) {
+			debug.SetGCPercent(100) // this process is measured too, as a device
+			self, err := os.Executable()
+			return syncload.Benchmark(sizes(o, syncload.Standard, syncload.Quick), self, o.Relay), err
 		},
 	}
-	return syncload.Run(ctx, p, sheetOptions(cmd, syncload.Standard, syncload.Quick), out, a.stderr)
 }
 
 // syncRelayCommand is the relay of the sync command, settings from the
 // environment.
 func (a *app) syncRelayCommand() *cli.Command {
 	return &cli.Command{
-		Name:   syncRelay,
+		Name:   syncload.RelayCommand,
 		Hidden: true,
-		Flags:  []cli.Flag{&cli.IntFlag{Name: flagGroup}},
+		Flags:  []cli.Flag{&cli.IntFlag{Name: syncload.FlagGroup}},
 		Action: interruptible(func(ctx context.Context, cmd *cli.Command) error {
 			cfg, err := config.FromEnv(os.LookupEnv)
 			if err != nil {
@@ -72,11 +54,10 @@ func (a *app) syncRelayCommand() *cli.Command {
 			}
 			for _, m := range cfg.Modules {
 				if m, ok := m.(*sync.Module); ok {
-					m.Config.GroupCount = cmd.Int(flagGroup)
+					m.Config.GroupCount = cmd.Int(syncload.FlagGroup)
 				}
 			}
-			// Log at info level: the parent reads the admin address from the log.
-			log := slog.New(slog.NewTextHandler(a.stderr, nil))
+			log := slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			return relay.Run(ctx, cfg, log, a.stdout, relay.Control{Version: "bench"})
 		}),
 	}
@@ -85,14 +66,14 @@ func (a *app) syncRelayCommand() *cli.Command {
 // syncProbeCommand is the prober of the sync command.
 func (a *app) syncProbeCommand() *cli.Command {
 	return &cli.Command{
-		Name:   syncProbe,
+		Name:   syncload.ProbeCommand,
 		Hidden: true,
-		Flags:  []cli.Flag{&cli.StringFlag{Name: flagAddr}, &cli.DurationFlag{Name: flagFor, Value: time.Second}},
+		Flags:  []cli.Flag{&cli.StringFlag{Name: syncload.FlagAddr}, &cli.DurationFlag{Name: syncload.FlagFor, Value: time.Second}},
 		Action: func(ctx context.Context, cmd *cli.Command) error {
-			if cmd.String(flagAddr) == "" {
-				return cmdline.UsageError{Err: fmt.Errorf("--%s is required", flagAddr)}
+			if cmd.String(syncload.FlagAddr) == "" {
+				return cmdline.UsageError{Err: fmt.Errorf("--%s is required", syncload.FlagAddr)}
 			}
-			return syncload.Probe(ctx, cmd.String(flagAddr), cmd.Duration(flagFor), a.stdout)
+			return syncload.Probe(ctx, cmd.String(syncload.FlagAddr), cmd.Duration(syncload.FlagFor), a.stdout)
 		},
 	}
 }
