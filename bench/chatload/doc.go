@@ -4,5 +4,5 @@
 // It writes and reads with the Go client, as a product would. A run fails unless
 // the pieces give every reader exactly the text that was written.
 //
-// Thread rule: Run starts its own goroutines, and ends them before it returns.
+// Thread rule: a round starts its own goroutines, and ends them before it returns.
 package chatload

@@ -1,12 +1,12 @@
 package chatload
 
 import (
-	"io"
 	"os"
-	"regexp"
-	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
@@ -15,14 +15,27 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestRunReportsEachLoad(t *testing.T) {
-	var out strings.Builder
-	if err := Quick.Run(t.Context(), testrelay.Spawn, &out, io.Discard); err != nil {
+func TestEachLoadIsMeasured(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
 		t.Fatal(err)
 	}
-	for pattern, want := range map[string]int{`\.\d ms \|`: 4, `\d µs`: 2, `a token \| [1-9]`: 2, `(?s)not joined.*a reply \| 15 `: 1} {
-		if got := len(regexp.MustCompile(pattern).FindAllString(out.String(), -1)); got != want {
-			t.Errorf("%s occurs %d times, want %d, in\n%s", pattern, got, want, &out)
+	o := server.Options{Relay: self, Env: []string{testrelay.Environ()}}
+	run, err := runner.Run(t.Context(), Quick.Benchmark(), runner.Options{Options: o})
+	if err != nil {
+		t.Fatal(err)
+	}
+	figure := func(load string, m results.Measure) float64 {
+		return run.Benchmarks[0].Series(results.Key{Load: load, Server: "sluice"}, m).Median()
+	}
+	for _, l := range loads {
+		for _, m := range []results.Measure{firstP50, firstP99, endP99, pieces, tokenCPU, results.Cores, storedBytes, compressedBytes, timeToFill} {
+			if figure(l.name, m) <= 0 {
+				t.Errorf("%s has no %s", l.name, m.Name)
+			}
 		}
+	}
+	if got := figure("not joined", pieces); got != float64(Quick.Tokens) {
+		t.Errorf("%v pieces for %d tokens", got, Quick.Tokens)
 	}
 }

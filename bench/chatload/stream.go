@@ -5,7 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
+	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 	sluice "github.com/sluice-relay/sluice/engine/client"
 )
 
@@ -16,12 +18,12 @@ const (
 )
 
 // stream connects the readers, and then writes and reads all replies.
-func (o Options) stream(ctx context.Context, relay *harness.Relay, join time.Duration) (*result, error) {
+func (o Options) stream(ctx context.Context, t *runner.Trial, name string, join time.Duration) ([]results.Value, error) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	var servers []*sluice.Client
 	for range serverCount {
-		server, err := sluice.Connect(sluice.Options{URL: "http://" + relay.Addr, Token: relayToken, Agent: "chat"})
+		server, err := sluice.Connect(sluice.Options{URL: "http://" + t.Server.Addr, Token: relayToken, Agent: "chat"})
 		if err != nil {
 			return nil, err
 		}
@@ -52,7 +54,8 @@ func (o Options) stream(ctx context.Context, relay *harness.Relay, join time.Dur
 	}
 	connecting.Wait()
 
-	cpu, err := harness.CPUDuring(relay.PID(), func() error {
+	defer t.Profile("chat-" + name)()
+	cpu, err := t.Server.CPUDuring(func() error {
 		now := time.Now()
 		for i, c := range chats {
 			c.begins = now.Add(o.Ramp * time.Duration(i) / time.Duration(o.Replies))
@@ -64,11 +67,16 @@ func (o Options) stream(ctx context.Context, relay *harness.Relay, join time.Dur
 	if err != nil {
 		return nil, err
 	}
-	r := &result{cpu: cpu}
+	var first, end load.Histogram
+	count := 0
 	for _, c := range chats {
-		r.first.Record(c.firstRead.Sub(c.due(0)))
-		r.end.Record(c.wholeRead.Sub(c.due(o.Tokens - 1)))
-		r.pieces += c.pieces
+		first.Record(c.firstRead.Sub(c.due(0)))
+		end.Record(c.wholeRead.Sub(c.due(o.Tokens - 1)))
+		count += c.pieces
 	}
-	return r, nil
+	return []results.Value{
+		firstP50.Time(first.Quantile(0.5)), firstP99.Time(first.Quantile(0.99)), endP99.Time(end.Quantile(0.99)),
+		pieces.Of(float64(count) / float64(o.Replies)),
+		tokenCPU.Of(float64(cpu) / float64(o.Replies*o.Tokens)), results.Cores.Of(cpu.Seconds() / o.length().Seconds()),
+	}, nil
 }

@@ -4,17 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/report"
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 )
@@ -22,7 +21,6 @@ import (
 // Board measures viewers of the session list, and compares them with viewers that
 // follow all events.
 type Board struct {
-	Rounds          int
 	Teams, TeamSize int     // of agents
 	Viewers         int     // of the whole fleet; teams have teamViewers times as many in all
 	Rate            float64 // events per second
@@ -33,8 +31,8 @@ type Board struct {
 // The full measurement, and a smoke test with meaningless figures. The warm-up
 // gets the agents past the start of their sessions.
 var (
-	StandardBoard = Board{Rounds: 1, Teams: 20, TeamSize: 100, Viewers: 1000, Rate: 2000, QuestionEvery: questionEvery, WarmUp: 10 * time.Second, Length: 16 * time.Second}
-	QuickBoard    = Board{Rounds: 1, Teams: 2, TeamSize: 50, Viewers: 2, Rate: 1000, QuestionEvery: questionEvery, WarmUp: 500 * time.Millisecond, Length: time.Second}
+	StandardBoard = Board{Teams: 20, TeamSize: 100, Viewers: 1000, Rate: 2000, QuestionEvery: questionEvery, WarmUp: 10 * time.Second, Length: 16 * time.Second}
+	QuickBoard    = Board{Teams: 2, TeamSize: 50, Viewers: 2, Rate: 1000, QuestionEvery: questionEvery, WarmUp: 500 * time.Millisecond, Length: time.Second}
 )
 
 const (
@@ -42,6 +40,20 @@ const (
 
 	// boardToken lets agents claim their sessions. The relay listens only on loopback.
 	boardToken = "board-benchmark-token"
+
+	viewerHello = `{"type":"hello","versions":["0.1"],"role":"consumer"}`
+)
+
+// The measures of a Board.
+var (
+	viewersCores   = results.Measure{Name: "cores beyond ingest", Unit: results.Number}
+	viewersBytes   = results.Measure{Name: "sent/s", Unit: results.Bytes}
+	viewersLag     = results.Measure{Name: "client's lag, p99", Unit: results.Nanos}
+	lastViewerP90  = results.Measure{Name: "p90", Unit: results.Nanos}
+	questionsAsked = results.Measure{Name: "questions", Unit: results.Count}
+	listedSessions = results.Measure{Name: "sessions at the end", Unit: results.Count}
+	decodedViewers = results.Measure{Name: "decoded viewers", Unit: results.Count}
+	extraSnapshots = results.Measure{Name: "snapshots after falling behind", Unit: results.Count}
 )
 
 // audience is who watches during one part.
@@ -53,133 +65,130 @@ type audience struct {
 	users   bool // each viewer has her own token, which shows one agent
 }
 
-// cost is what an audience takes of the relay.
-type cost struct{ cores, bytesPerSecond float64 }
+// noViewers plays first, and shows what ingest alone costs.
+var noViewers = audience{title: "nobody watches"}
 
-// WithRounds returns a copy that measures n times as long.
-func (b Board) WithRounds(n int) Board {
-	b.Rounds = n
-	return b
+func (a audience) key() results.Key { return results.Key{Load: a.title, Server: server.Sluice().Name} }
+
+// Benchmark returns the benchmark. Each audience plays once, on a new relay. More rounds
+// measure that many times as long, which spares their warm-ups.
+func (b Board) Benchmark(rounds int) (runner.Benchmark, error) {
+	if b.Viewers < 1 || b.QuestionEvery < 1 {
+		return runner.Benchmark{}, fmt.Errorf("%w: the viewers (%d) and the events for each question (%d) must be at least 1", runner.ErrOptions, b.Viewers, b.QuestionEvery)
+	}
+	b.Length *= time.Duration(max(rounds, 1))
+	rows := audience{title: fmt.Sprint(b.Viewers, " viewers of all rows"), viewers: b.Viewers, rows: true}
+	events := audience{title: fmt.Sprint(b.Viewers, " viewers of all events"), viewers: b.Viewers}
+	teams := audience{title: fmt.Sprint(teamViewers*b.Viewers, " viewers of rows in ", b.Teams, " teams"), viewers: teamViewers * b.Viewers, rows: true, teams: true}
+	users := audience{title: fmt.Sprint(b.agents(), " viewers of rows, each with her own token"), viewers: b.agents(), rows: true, users: true}
+	whole := runner.Benchmark{Layout: b.layout(rows, events)}
+	makeScripts := sync.OnceValues(b.scripts)
+	for _, a := range []audience{noViewers, rows, events, teams, users} {
+		whole.Loads = append(whole.Loads, b.loadOf(a, makeScripts))
+	}
+	_, err := readLimits().fit(b.agents()+max(teams.viewers, users.viewers), 1)
+	return whole, err
 }
 
-// Run writes a Markdown report to out. It uses the relay, its environment and the
-// progress of o.
-func (b Board) Run(ctx context.Context, o Options, out io.Writer) error {
-	if b.Viewers < 1 || b.QuestionEvery < 1 {
-		return fmt.Errorf("%w: the viewers (%d) and the events for each question (%d) must be at least 1", ErrOptions, b.Viewers, b.QuestionEvery)
-	}
-	if _, err := readLimits().fit(b.agents()+max(teamViewers*b.Viewers, b.agents()), 1); err != nil {
-		return err
-	}
-	b.Length *= time.Duration(b.Rounds)
-	sheet := &harness.Sheet{Progress: o.Progress}
-	scripts, err := b.scripts()
-	if err != nil {
-		return err
-	}
-	var costs []cost
-	for _, a := range []audience{
-		{title: "nobody watches"},
-		{title: fmt.Sprint(b.Viewers, " viewers of all rows"), viewers: b.Viewers, rows: true},
-		{title: fmt.Sprint(b.Viewers, " viewers of all events"), viewers: b.Viewers},
-		{title: fmt.Sprint(teamViewers*b.Viewers, " viewers of rows in ", b.Teams, " teams"), viewers: teamViewers * b.Viewers, rows: true, teams: true},
-		{title: fmt.Sprint(b.agents(), " viewers of rows, each with her own token"), viewers: b.agents(), rows: true, users: true},
-	} {
-		c, err := b.measure(ctx, o, a, scripts, sheet)
-		if err != nil {
-			return fmt.Errorf("%s: %w", a.title, err)
-		}
-		costs = append(costs, c)
-	}
-	const ratios = "all rows against all events"
-	ingest := costs[0]
-	rows := costs[1]
-	events := costs[2]
-	sheet.Add(ratios, "CPU", "%.3fx", rows.cores/events.cores)
-	sheet.Add(ratios, "CPU beyond ingest", "%.3fx", (rows.cores-ingest.cores)/(events.cores-ingest.cores))
-	sheet.Add(ratios, "bytes", "%.3fx", rows.bytesPerSecond/events.bytesPerSecond)
-	return sheet.WriteReport(out, "Viewers of the session list", fmt.Sprintf(
+func (b Board) layout(rows, events audience) results.Layout {
+	l := results.Layout{Name: "board", Title: "Viewers of the session list", Method: fmt.Sprintf(
 		"%d agents of the demo publish %.0f events a second, each on its own WebSocket. At most 1 in %d is a question.\n"+
 			"Each load runs on a new relay for %v, after a warm-up of %v. Viewers use WebSockets without compression, and events have no delay.\n"+
-			"The relay's CPU includes ingest. One thread reads for all viewers, and its lag is part of a question's time.\n"+
-			"A viewer's own token has a filter that selects one agent's sessions.\n"+
-			"One viewer of all rows, or one in each team, is decoded, and must end with the rows of /sessions.",
-		b.agents(), b.Rate, b.QuestionEvery, b.Length, b.WarmUp))
+			"A viewer's own token has a filter that selects one agent's sessions.",
+		b.agents(), b.Rate, b.QuestionEvery, b.Length, b.WarmUp)}
+	cost := []results.Measure{results.Cores, viewersCores, viewersBytes}
+	for _, m := range cost {
+		l.Goals = append(l.Goals, results.Goal{Title: "all rows against all events: " + m.Name, Measure: m, Of: rows.key(), Against: []results.Key{events.key()}})
+	}
+	l.Tables = []results.Table{{Title: "The relay's cost", Measures: cost}, {
+		Title:    "A question to its last viewer",
+		Note:     "One thread reads for all viewers, and its lag is part of these times.",
+		Measures: []results.Measure{results.P50, lastViewerP90, results.P99, results.Slowest, questionsAsked, viewersLag},
+	}, {
+		Title:    "Rows",
+		Note:     "One viewer of all rows, or one in each team, is decoded, and must end with the rows of /sessions. Those include subagents and ended sessions.",
+		Measures: []results.Measure{listedSessions, decodedViewers, extraSnapshots},
+	}}
+	return l
 }
 
 func (b Board) agents() int { return b.Teams * b.TeamSize }
 
-// measure plays the scripts to an audience on a new relay, and adds its rows to the sheet.
-func (b Board) measure(ctx context.Context, o Options, a audience, s scripts, sheet *harness.Sheet) (c cost, err error) {
-	env := []string{ // the client's thread keeps a core, as in stage.open
-		fmt.Sprint("SLUICE_LOOPS=", max(runtime.NumCPU()-1, 1)), fmt.Sprint("AEP_MAX_SESSIONS=", sessions.MaxLimit), "AEP_TOKEN=" + boardToken,
-	}
-	var tokens []string
+func (b Board) loadOf(a audience, makeScripts func() (scripts, error)) runner.Load {
+	loops := max(runtime.NumCPU()-1, 1) // the client's thread keeps a core
+	relay := server.Sluice(fmt.Sprint("SLUICE_LOOPS=", loops), fmt.Sprint("AEP_MAX_SESSIONS=", sessions.MaxLimit), "AEP_TOKEN="+boardToken)
+	var tokens []string // of the running relay
 	if a.users {
-		dir, err := os.MkdirTemp("", "sluice-board-")
+		relay.Prepare = func(_ context.Context, s *server.Server) (env []string, err error) {
+			access := filepath.Join(s.Dir, "access.toml")
+			tokens, err = userTokens(access, a.viewers)
+			return []string{"SLUICE_ACCESS=" + access}, err
+		}
+	}
+	return runner.Load{Name: a.title, Servers: []server.Spec{relay}, Once: true, Open: runner.EachRound(func(ctx context.Context, t *runner.Trial) error {
+		s, err := makeScripts()
 		if err != nil {
-			return c, err
+			return err
 		}
-		defer os.RemoveAll(dir)
-		access := filepath.Join(dir, "access.toml")
-		if tokens, err = userTokens(access, a.viewers); err != nil {
-			return c, err
-		}
-		env = append(env, "SLUICE_ACCESS="+access)
-	}
-	relay, err := scenario.Launch(ctx, scenario.Options{Relay: o.Relay}, report.TargetSluice, false, append(env, o.Env...)...)
-	if err != nil {
-		return c, err
-	}
-	defer relay.Stop()
+		return b.measure(ctx, t, a, tokens, s)
+	})}
+}
+
+// measure plays the scripts to an audience, and checks what that has received.
+func (b Board) measure(ctx context.Context, t *runner.Trial, a audience, tokens []string, s scripts) error {
 	members, witnesses := b.members(a, tokens)
-	crowd, err := load.NewCrowd(ctx, load.Options{Addr: relay.Addr, Timeout: time.Minute}, b.agents(), members)
+	crowd, err := load.NewCrowd(ctx, load.Options{Addr: t.Server.Addr, Timeout: time.Minute}, b.agents(), members)
 	if err != nil {
-		return c, err
+		return err
 	}
 	defer crowd.Close()
 	s.measured.Last = make([]time.Duration, len(s.measured.Events))
-	tally, used, err := s.play(ctx, crowd, relay.PID)
+	tally, used, err := s.play(ctx, t, crowd, "board-"+a.title)
 	if err != nil {
-		return c, err
+		return err
 	}
-	c = cost{used.Seconds() / b.Length.Seconds(), float64(tally.Bytes) / b.Length.Seconds()}
-	sheet.Add(a.title, "the relay's CPU", "%.3f cores", c.cores)
+	cores := used.Seconds() / b.Length.Seconds()
+	values := []results.Value{results.Cores.Of(cores)}
 	if a.viewers == 0 {
-		return c, nil
+		t.Record(a.title, values...)
+		return nil
 	}
-	if a.rows {
-		tally.Repeated, tally.Disordered = 0, 0 // each row repeats its open questions
+	if ingest := t.Results().Series(noViewers.key(), results.Cores); len(ingest) > 0 {
+		values = append(values, viewersCores.Of(cores-ingest.Median()))
 	}
-	sheet.Add(a.title, "sent", "%.1f MB/s", c.bytesPerSecond/1e6)
-	sheet.Add(a.title, "a question to its last viewer", "%s", lastViewers(s.measured))
-	sheet.Add(a.title, "the client's lag, p99", "%s", millis(tally.Lag.Quantile(0.99)))
-	if p := pointOf(b.Rate, b.Length, tally); p.wrong() > 0 {
-		return c, fmt.Errorf("%w: %s", ErrRelay, p.faults())
-	} else if !p.complete() {
-		sheet.Add(a.title, "**overloaded, so these figures are too low**", "of %d: %s", tally.Expected, p.faults())
+	values = append(values, viewersBytes.Of(float64(tally.Bytes)/b.Length.Seconds()), viewersLag.Time(tally.Lag.Quantile(0.99)))
+	t.Record(a.title, append(values, lastViewers(s.measured)...)...)
+	wrong := tally.Foreign + tally.Corrupt
+	if !a.rows { // each row repeats its open questions
+		wrong += tally.Repeated + tally.Disordered
+	}
+	if wrong > 0 {
+		return fmt.Errorf("%d of %d deliveries are wrong", wrong, tally.Expected)
+	}
+	if missing := tally.Expected - tally.Deliveries; missing+tally.ConnsLost > 0 {
+		t.Note(a.title, fmt.Sprintf("**overloaded, so its figures are too low**: %d of %d deliveries missing, %d connections lost", missing, tally.Expected, tally.ConnsLost))
 	}
 	if !a.rows {
-		return c, nil
+		return nil
 	}
-	listed, snapshots, err := checkRows(ctx, crowd, relay.Addr, witnesses)
+	listed, snapshots, err := checkRows(ctx, crowd, t.Server.Addr, witnesses)
 	if err == nil {
-		sheet.Add(a.title, "sessions at the end, with subagents and ended ones", "%d", listed)
-		sheet.Add(a.title, "snapshots after falling behind", "%d for %d decoded viewers", snapshots, len(witnesses))
+		t.Record(a.title, listedSessions.Of(float64(listed)), decodedViewers.Of(float64(len(witnesses))), extraSnapshots.Of(float64(snapshots)))
 	}
-	return c, err
+	return err
 }
 
 // play returns the tally of the measured script, and the CPU time that the relay
 // used until its last delivery.
-func (s scripts) play(ctx context.Context, crowd *load.Crowd, pid int) (tally *load.Tally, used time.Duration, _ error) {
+func (s scripts) play(ctx context.Context, t *runner.Trial, crowd *load.Crowd, profile string) (tally *load.Tally, used time.Duration, _ error) {
 	runtime.GC() // now, rather than during the measurement
 	s.warmUp.Start = time.Now()
 	before, err := crowd.Play(ctx, s.warmUp)
 	if err != nil {
 		return nil, 0, err
 	}
-	used, err = harness.CPUDuring(pid, func() (err error) {
+	defer t.Profile(profile)()
+	used, err = t.Server.CPUDuring(func() (err error) {
 		s.measured.Start = time.Now()
 		tally, err = crowd.Play(ctx, s.measured)
 		return err
@@ -195,8 +204,8 @@ func (s scripts) play(ctx context.Context, crowd *load.Crowd, pid int) (tally *l
 // tokens are the viewers' own, if they have any.
 func (b Board) members(a audience, tokens []string) (members []load.Member, witnesses []*witness) {
 	accepts, _ := json.Marshal(fleet.Accepts()) // strings always marshal
-	request := scenario.Upgrade("/socket", boardToken)
-	hello := messages(`{"type":"hello","versions":["0.1"],"role":"emitter","capabilities":{"control":{"accepts":` + string(accepts) + `}}}`)
+	request := load.Upgrade("/socket", boardToken)
+	hello := load.Messages(`{"type":"hello","versions":["0.1"],"role":"emitter","capabilities":{"control":{"accepts":` + string(accepts) + `}}}`)
 	for agent := range b.agents() {
 		members = append(members, load.Member{Request: request, After: hello, Ready: `"hello"`, From: int32(agent), Publishes: true})
 	}
@@ -215,7 +224,7 @@ func (b Board) members(a audience, tokens []string) (members []load.Member, witn
 		sluice{}.greet(&m, role{part: followsEverything}, token)
 		if a.rows {
 			text, _ := json.Marshal(filter)
-			m.After = messages(consumerHello, `{"type":"watch","id":"w","filter":`+string(text)+`}`)
+			m.After = load.Messages(viewerHello, `{"type":"watch","id":"w","filter":`+string(text)+`}`)
 			m.Ready = `"` + sessions.SnapshotEnd + `"`
 			m.Categories, m.Packed = 1<<categoryQuestion, true // a row holds its questions whole
 		}
@@ -229,8 +238,8 @@ func (b Board) members(a audience, tokens []string) (members []load.Member, witn
 	return members, witnesses
 }
 
-// lastViewers describes how long the questions of a script took to their last viewer.
-func lastViewers(s load.Script) string {
+// lastViewers returns how long the questions of a script took to their last viewer.
+func lastViewers(s load.Script) []results.Value {
 	var times []time.Duration
 	for i, cue := range s.Events {
 		if cue.Category == categoryQuestion && s.Last[i] > 0 {
@@ -240,7 +249,10 @@ func lastViewers(s load.Script) string {
 	n := len(times)
 	slices.Sort(times)
 	if n == 0 {
-		return "no question arrived"
+		return []results.Value{questionsAsked.Of(0)}
 	}
-	return fmt.Sprintf("p50 %s, p90 %s, p99 %s, at most %s, of %d questions", millis(times[n/2]), millis(times[n*9/10]), millis(times[n*99/100]), millis(times[n-1]), n)
+	return []results.Value{
+		results.P50.Time(times[n/2]), lastViewerP90.Time(times[n*9/10]), results.P99.Time(times[n*99/100]),
+		results.Slowest.Time(times[n-1]), questionsAsked.Of(float64(n)),
+	}
 }

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/scenario"
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 )
+
+// boardDrain is how long after a script's end its deliveries may arrive.
+const boardDrain = 8 * time.Second
 
 // demoPlayer plays one demo for each team, in turns. Unlike events, it keeps each
 // agent's events in their order, since that decides how often a row changes and
@@ -36,7 +38,8 @@ func (b Board) scripts() (all scripts, err error) {
 		}
 		s.teams = append(s.teams, demo)
 	}
-	if all.warmUp, err = s.script(b.WarmUp); err == nil {
+	all.warmUp, err = s.script(b.WarmUp)
+	if err == nil {
 		all.measured, err = s.script(b.Length)
 	}
 	return all, err
@@ -58,8 +61,8 @@ func (s *demoPlayer) script(length time.Duration) (load.Script, error) {
 		}
 	}
 	return load.Script{
-		First: first, Events: cues, Rate: s.board.Rate, Drain: maxDrain,
-		Encode: func(dst []byte, number int) []byte { return scenario.AppendMessage(dst, texts[number-first]) },
+		First: first, Events: cues, Rate: s.board.Rate, Drain: boardDrain,
+		Encode: func(dst []byte, number int) []byte { return load.AppendMessage(dst, texts[number-first]) },
 	}, nil
 }
 

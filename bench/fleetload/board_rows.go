@@ -27,7 +27,7 @@ type witness struct {
 // checkRows compares the rows that each witness ends with to the relay's session
 // list. It returns how many sessions that has, and how many snapshots replaced a
 // witness's queue.
-func checkRows(ctx context.Context, crowd *load.Crowd, addr string, witnesses []*witness) (listed, extraSnapshots int, err error) {
+func checkRows(ctx context.Context, crowd *load.Crowd, addr string, witnesses []*witness) (listed, replaced int, err error) {
 	if _, err := crowd.Play(ctx, load.Script{Rate: 1, Start: time.Now(), Linger: settleTime}); err != nil {
 		return 0, 0, err
 	}
@@ -38,17 +38,18 @@ func checkRows(ctx context.Context, crowd *load.Crowd, addr string, witnesses []
 	for _, w := range witnesses {
 		visible := list
 		if w.token != boardToken {
-			if visible, err = fetchSessions(ctx, addr, w.token); err != nil {
+			visible, err = fetchSessions(ctx, addr, w.token)
+			if err != nil {
 				return 0, 0, err
 			}
 		}
 		snapshots, err := w.check(visible.Select(w.filter, sessions.MaxLimit))
 		if err != nil {
-			return 0, 0, fmt.Errorf("%w: a viewer's rows are wrong: %w", ErrRelay, err)
+			return 0, 0, fmt.Errorf("a viewer's rows are wrong: %w", err)
 		}
-		extraSnapshots += snapshots - 1
+		replaced += snapshots - 1
 	}
-	return len(list.Sessions), extraSnapshots, nil
+	return len(list.Sessions), replaced, nil
 }
 
 func fetchSessions(ctx context.Context, addr, token string) (sessions.List, error) {

@@ -2,31 +2,38 @@ package fleetload
 
 import (
 	"errors"
-	"io"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 )
 
 func TestBoardReportsEachAudience(t *testing.T) {
-	self, err := os.Executable()
+	b, err := QuickBoard.Benchmark(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out strings.Builder
-	if err := QuickBoard.Run(t.Context(), Options{Relay: self, Progress: io.Discard}, &out); err != nil {
+	run, err := runner.Run(t.Context(), b, withOwnRelay(t))
+	if err != nil {
 		t.Fatal(err)
 	}
-	for pattern, want := range map[string]int{`[0-9.]+ cores`: 5, `of [1-9]\d* questions`: 4, `ended ones \| [1-9]`: 3, `bytes \| 0\.\d+x`: 1} {
-		if got := len(regexp.MustCompile(pattern).FindAllString(out.String(), -1)); got != want {
-			t.Errorf("%s occurs %d times, want %d, in\n%s", pattern, got, want, &out)
+	for m, want := range map[results.Measure]int{results.Cores: 5, questionsAsked: 4, listedSessions: 3} {
+		for _, l := range b.Loads {
+			if run.Benchmarks[0].Series(results.Key{Load: l.Name, Server: "sluice"}, m).Median() > 0 {
+				want--
+			}
+		}
+		if want != 0 {
+			t.Errorf("%d loads lack %s in\n%s", want, m.Name, run.Markdown())
 		}
 	}
-	if err := (Board{}).Run(t.Context(), Options{}, nil); !errors.Is(err, ErrOptions) {
+	if text := run.Markdown(); !strings.Contains(text, "against all events: sent/s") || !strings.Contains(text, viewersCores.Name) {
+		t.Errorf("no comparison in\n%s", text)
+	}
+	if _, err := (Board{}).Benchmark(1); !errors.Is(err, runner.ErrOptions) {
 		t.Errorf("without viewers: %v", err)
 	}
 }

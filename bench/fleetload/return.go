@@ -2,16 +2,14 @@ package fleetload
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/bench/report"
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // The cases of a Return.
@@ -25,17 +23,31 @@ const (
 // returnCases is in the order in which they run. A move leaves a node down.
 var returnCases = []string{caseAway, caseStragglers, caseRestart, caseMove}
 
-// The servers that only a Return has.
+// The servers that a Return treats differently from the others.
 const (
-	clusterName = "sluice-cluster"
-	redisName   = "centrifugo-redis"
+	clusterName  = "sluice-cluster"
+	volatileName = "centrifugo" // a restart loses its history
+)
+
+// returnProfileLength is about how long the standard readers take to come back.
+const returnProfileLength = 8 * time.Second
+
+// The measures of a Return.
+var (
+	currentAfter    = results.Measure{Name: "all current after", Unit: results.Nanos}
+	slowestQuestion = results.Measure{Name: "slowest question", Unit: results.Nanos}
+	slowestNewcomer = results.Measure{Name: "slowest new connection", Unit: results.Nanos}
+	medianAway      = results.Measure{Name: "median time away", Unit: results.Nanos}
+	failedAttempts  = results.Measure{Name: "failed attempts", Unit: results.Count}
+	returnCPU       = results.Measure{Name: "CPU time", Unit: results.Nanos}
+	returnCPURatio  = results.Measure{Name: "against connecting and staying", Unit: results.Factor}
+	readersCPU      = results.Measure{Name: "client's CPU time", Unit: results.Nanos}
+	missingEvents   = results.Measure{Name: "missing", Unit: results.Count}
+	repeatedEvents  = results.Measure{Name: "repeated", Unit: results.Count}
 )
 
 // Return measures readers that all come back at once, while events keep coming.
 type Return struct {
-	Relay, Peers string   // as in scenario.Options
-	Env          []string // for the relay
-
 	Servers, Cases []string
 	Rounds         int
 	Readers        int
@@ -48,16 +60,13 @@ type Return struct {
 	Straggle time.Duration // replaces Spread for stragglers
 	Limit    time.Duration // how long after the spread all must be current
 	Lag      time.Duration // how far behind a reader may be and still count as current
-
-	// During, if not nil, runs on its own goroutine when a relay's readers begin to connect.
-	During func(label, admin string)
 }
 
 // The sizes of a full run and of a smoke test.
 var (
 	StandardReturn = Return{
-		Servers: []string{report.TargetSluice, natsName, centrifugoName, redisName}, Cases: []string{caseAway, caseRestart},
-		Rounds: 3, Readers: StandardConsumers, Rate: 1000, Lag: routineLimit,
+		Servers: []string{"sluice", "nats", "centrifugo", "centrifugo-redis"}, Cases: []string{caseAway, caseRestart},
+		Rounds: 3, Readers: StandardConsumers, Rate: 1000, Lag: time.Second,
 		Steady: 3 * time.Second, Away: 10 * time.Second, Spread: 4 * time.Second, Straggle: 30 * time.Second, Limit: 40 * time.Second,
 	}
 	QuickReturn = Return{
@@ -67,88 +76,105 @@ var (
 	}
 )
 
-// WithRounds returns a copy that runs n rounds.
-func (o Return) WithRounds(n int) Return {
-	o.Rounds = n
-	return o
+// Benchmark returns the benchmark, and adapts the runner's options to it. It fails if a relay's
+// reader misses an event or does not become current. A peer gets a note instead.
+func (o Return) Benchmark(common *runner.Options) (runner.Benchmark, error) {
+	if err := o.validate(); err != nil {
+		return runner.Benchmark{}, err
+	}
+	var current *returnTrial // only one server runs at a time
+	l := runner.Load{Name: "return", Open: runner.EachRound(func(ctx context.Context, t *runner.Trial) error {
+		return current.run(ctx, t)
+	})}
+	for _, name := range o.Servers {
+		spec, _ := newResumer(name)
+		spec.Name, spec.TLS = name, true
+		spec.Prepare = func(ctx context.Context, s *server.Server) ([]string, error) {
+			_, contestant := newResumer(name)
+			current = &returnTrial{options: &o, contestant: contestant}
+			return contestant.prepare(ctx, s, &current.at)
+		}
+		l.Servers = append(l.Servers, spec)
+	}
+	common.ProfileLength = returnProfileLength
+	if !slices.ContainsFunc(l.Servers, func(s server.Spec) bool { return s.Program.IsOurs() }) {
+		common.Relay = ""
+	}
+	_, err := readLimits().fit(o.Readers, 1)
+	return runner.Benchmark{Layout: o.layout(common.Env), Rounds: o.Rounds, Loads: []runner.Load{l}}, err
 }
 
-// Validate returns an ErrOptions that names what is wrong, or nil.
-func (o Return) Validate() error {
-	for _, contestant := range o.Servers {
-		if newResumer(contestant) == nil {
-			return fmt.Errorf("%w: the server %q is not one of %s, %s", ErrOptions, contestant, clusterName, strings.Join(StandardReturn.Servers, ", "))
+func (o Return) layout(env []string) results.Layout {
+	follow := "Each follows a session"
+	if o.Teams {
+		follow = "Three in five follow a session, and the others a team"
+	}
+	method := fmt.Sprintf("%d readers with TLS and signed tokens, %.0f events a second. %s.\n"+
+		"They stay away for %v unless a node stops, and come back within %v, or %v as stragglers.",
+		o.Readers, o.Rate, follow, o.Away, o.Spread, o.Straggle)
+	if len(env) > 0 {
+		method += "\nThe relay has `" + strings.Join(env, " ") + "`."
+	}
+	return results.Layout{Name: "return", Title: "Readers that come back at once", Method: method, Tables: []results.Table{
+		{Title: "Time", Measures: []results.Measure{currentAfter, slowestQuestion, slowestNewcomer, medianAway, failedAttempts}},
+		{Title: "Cost and faults", Measures: []results.Measure{returnCPU, returnCPURatio, readersCPU, missingEvents, repeatedEvents}},
+	}}
+}
+
+func (o Return) validate() error {
+	for _, name := range o.Servers {
+		if _, contestant := newResumer(name); contestant == nil {
+			return fmt.Errorf("%w: the server %q is not one of %s, %s", runner.ErrOptions, name, clusterName, strings.Join(StandardReturn.Servers, ", "))
 		}
 	}
 	for _, c := range o.Cases {
 		if !slices.Contains(returnCases, c) {
-			return fmt.Errorf("%w: the case %q is not one of %s", ErrOptions, c, strings.Join(returnCases, ", "))
+			return fmt.Errorf("%w: the case %q is not one of %s", runner.ErrOptions, c, strings.Join(returnCases, ", "))
 		}
 	}
 	switch {
 	case slices.Contains(o.Cases, caseMove) && !slices.Contains(o.Servers, clusterName):
-		return fmt.Errorf("%w: the case %s needs the server %s", ErrOptions, caseMove, clusterName)
+		return fmt.Errorf("%w: the case %s needs the server %s", runner.ErrOptions, caseMove, clusterName)
 	case o.Readers < MinConsumers:
-		return fmt.Errorf("%w: there must be at least %d readers", ErrOptions, MinConsumers)
+		return fmt.Errorf("%w: there must be at least %d readers", runner.ErrOptions, MinConsumers)
 	case !(o.Rate >= 100 && o.Rate <= 100_000):
-		return fmt.Errorf("%w: the rate must be 100 to 100000", ErrOptions)
+		return fmt.Errorf("%w: the rate must be 100 to 100000", runner.ErrOptions)
 	case min(o.Away, o.Spread) < 0 || o.Limit <= 0:
-		return fmt.Errorf("%w: no time may be negative, and the limit must be above 0", ErrOptions)
+		return fmt.Errorf("%w: no time may be negative, and the limit must be above 0", runner.ErrOptions)
 	}
 	return nil
 }
 
-// Run writes a Markdown report to out, even if it fails. It fails if a relay's reader
-// misses an event or does not become current. A peer gets a note instead.
-func (o Return) Run(ctx context.Context, out, progress io.Writer) error {
-	if err := o.Validate(); err != nil {
-		return err
-	}
-	if _, err := readLimits().fit(o.Readers, 1); err != nil {
-		return err
-	}
-	sheet := &returnSheet{log: harness.Sheet{Progress: progress}}
-	var failed error
-	for round := range o.Rounds {
-		for i := 0; i < len(o.Servers) && ctx.Err() == nil; i++ {
-			contestant := o.Servers[(round+i)%len(o.Servers)]
-			trial := &trial{options: &o, name: contestant, contestant: newResumer(contestant), sheet: sheet}
-			err := trial.run(ctx)
-			if err == nil {
-				continue
-			}
-			sheet.note(contestant, err.Error())
-			if trial.isRelay() {
-				failed = errors.Join(failed, fmt.Errorf("%s: %w", contestant, err))
-			}
-		}
-	}
-	return errors.Join(failed, ctx.Err(), sheet.write(out, &o))
-}
-
-// resumer is a server whose readers resume. After start, any goroutine may call
+// resumer is a server whose readers resume. After open, any goroutine may call
 // token and follow, and one may call publish.
 type resumer interface {
-	// start launches the server's processes into d.
-	start(ctx context.Context, o *Return, d *deployment) error
+	// prepare is the server's Spec.Prepare. It adds what it starts beside s to d.
+	prepare(ctx context.Context, s *server.Server, d *deployment) (env []string, err error)
+	// open sets up the running server, and the publisher's connections, which end with ctx.
+	open(ctx context.Context, o *Return, at *server.Server) error
 	// token signs the right to read what a role follows.
 	token(user string, r role) (string, error)
 	// follow reads on one connection until that fails or ctx ends. It resumes from
 	// the reader's position, if there is one, and keeps that up to date.
-	follow(ctx context.Context, at scenario.Server, r *reader) error
+	follow(ctx context.Context, at *server.Server, r *reader) error
 	// publish returns once the server has acknowledged all events.
-	publish(ctx context.Context, at scenario.Server, batch []publication) error
+	publish(ctx context.Context, at *server.Server, batch []publication) error
 }
 
-// newResumer returns nil for an unknown name.
-func newResumer(name string) resumer {
+// newResumer returns a server's program and its protocol, which is nil for an unknown name.
+func newResumer(name string) (server.Spec, resumer) {
+	centrifugo := server.Centrifugo("centrifugo-return.json")
 	switch name {
-	case report.TargetSluice, clusterName:
-		return &cursorRelay{cluster: name == clusterName}
-	case natsName:
-		return &jetStreamConsumers{}
-	case centrifugoName, redisName:
-		return &centrifugoRecovery{redis: name == redisName}
+	case "sluice":
+		return server.Sluice(), &cursorRelay{}
+	case clusterName:
+		return server.Spec{Title: "Sluice, two nodes", Program: server.Relay("")}, &cursorRelay{cluster: true}
+	case "nats":
+		return server.Spec{Title: "NATS JetStream", Program: server.NATS("nats-return.conf")}, &jetStreamConsumers{}
+	case volatileName:
+		return server.Spec{Title: "Centrifugo", Program: centrifugo}, &centrifugoRecovery{}
+	case "centrifugo-redis":
+		return server.Spec{Title: "Centrifugo with Redis", Program: centrifugo}, &centrifugoRecovery{redis: true}
 	}
-	return nil
+	return server.Spec{}, nil
 }

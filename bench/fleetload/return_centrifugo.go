@@ -13,7 +13,7 @@ import (
 	"github.com/coder/websocket"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // Numbers of fields in client.proto of github.com/centrifugal/protocol, by message.
@@ -47,22 +47,19 @@ type centrifugoRecovery struct {
 	client *http.Client // of the publisher
 }
 
-func (c *centrifugoRecovery) start(ctx context.Context, o *Return, d *deployment) error {
-	c.teams = o.Teams
+func (c *centrifugoRecovery) prepare(ctx context.Context, s *server.Server, d *deployment) ([]string, error) {
 	c.secret = rand.Text()
 	env := []string{"CENTRIFUGO_CLIENT_TOKEN_HMAC_SECRET_KEY=" + c.secret, "CENTRIFUGO_HTTP_API_KEY=" + c.secret}
-	if c.redis {
-		store, err := scenario.LaunchRedis(ctx, d.dir)
-		if err != nil {
-			return err
-		}
-		d.setStore(store)
-		env = append(env, "CENTRIFUGO_ENGINE_TYPE=redis", "CENTRIFUGO_ENGINE_REDIS_ADDRESS="+store.Addr)
+	if !c.redis {
+		return env, nil
 	}
-	if err := d.addNode(ctx, o, "centrifugo-return.json", env...); err != nil {
-		return err
-	}
-	c.client = clientOf(ctx, d.last())
+	addr, err := d.startStore(ctx, s, server.Redis())
+	return append(env, "CENTRIFUGO_ENGINE_TYPE=redis", "CENTRIFUGO_ENGINE_REDIS_ADDRESS="+addr), err
+}
+
+func (c *centrifugoRecovery) open(ctx context.Context, o *Return, at *server.Server) error {
+	c.teams = o.Teams
+	c.client = clientOf(ctx, at)
 	return nil
 }
 
@@ -74,7 +71,7 @@ func (c *centrifugoRecovery) token(user string, r role) (string, error) {
 	})
 }
 
-func (c *centrifugoRecovery) follow(ctx context.Context, at scenario.Server, r *reader) error {
+func (c *centrifugoRecovery) follow(ctx context.Context, at *server.Server, r *reader) error {
 	url := "wss://" + at.Addr + centrifugoPath + "?format=protobuf"
 	conn, _, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: clientOf(ctx, at)})
 	if err != nil {
@@ -136,7 +133,7 @@ func (*centrifugoRecovery) handle(r *reader, reply protobuf) error {
 
 // publish uses the server's API. With Redis, a request's commands run in parallel and
 // share round trips. To keep the order, a channel's n-th event then goes in the n-th request.
-func (c *centrifugoRecovery) publish(ctx context.Context, at scenario.Server, batch []publication) error {
+func (c *centrifugoRecovery) publish(ctx context.Context, at *server.Server, batch []publication) error {
 	var requests [][]byte
 	turns := map[string]int{}
 	for _, p := range batch {

@@ -8,70 +8,50 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"runtime"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
-// deployment is the processes of one server in a Return.
+// deployment is the processes of one server in a Return. Any goroutine may read its nodes
+// once they run. The rest belongs to the trial's goroutine.
 type deployment struct {
-	// Immutable after the server's start.
-	dir   string
-	nodes []scenario.Server
-	store *scenario.Server // holds the nodes' history, or is nil
-
-	mu   sync.Mutex
-	used map[int]time.Duration // the last CPU time seen of each process; guarded by mu
+	nodes  []*server.Server      // the last is the trial's own
+	stores []*server.Server      // hold the nodes' history
+	used   map[int]time.Duration // the last CPU time seen of each process
 }
 
-func newDeployment() (*deployment, error) {
-	dir, err := os.MkdirTemp("", "sluicebench")
-	return &deployment{dir: dir, used: map[int]time.Duration{}}, err
-}
-
-func (d *deployment) addNode(ctx context.Context, o *Return, program string, env ...string) error {
-	node, err := scenario.Launch(ctx, scenario.Options{Relay: o.Relay, Peers: o.Peers}, program, true, env...)
+// startStore starts a database beside s, and returns its address.
+func (d *deployment) startStore(ctx context.Context, s *server.Server, program server.Program) (string, error) {
+	store, err := s.StartBeside(ctx, server.Spec{Program: program}, true)
 	if err != nil {
-		return err
+		return "", err
 	}
-	d.nodes = append(d.nodes, node)
-	d.count(node.PID)
-	return nil
-}
-
-func (d *deployment) setStore(store scenario.Server) {
-	d.store = &store
-	d.count(store.PID)
+	d.stores = append(d.stores, store)
+	return store.Addr, nil
 }
 
 // last returns the node that stays in a move.
-func (d *deployment) last() scenario.Server { return d.nodes[len(d.nodes)-1] }
+func (d *deployment) last() *server.Server { return d.nodes[len(d.nodes)-1] }
 
-// count includes a process in the CPU time.
-func (d *deployment) count(pid int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.used[pid] = 0
-}
-
-// cpu returns the CPU time of all processes. One that has ended counts as last seen.
+// cpu returns the CPU time of all processes. Unlike Server.CPUTime, it counts one that has
+// ended as it was last seen.
 func (d *deployment) cpu() (sum time.Duration) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for pid, seen := range d.used {
-		now, _ := load.CPUTime(pid)
-		d.used[pid] = max(seen, now)
-		sum += d.used[pid]
+	for _, s := range slices.Concat(d.nodes, d.stores) {
+		now, _ := load.CPUTime(s.PID())
+		d.used[s.PID()] = max(d.used[s.PID()], now)
+	}
+	for _, used := range d.used {
+		sum += used
 	}
 	return sum
 }
 
 // shutdown ends nodes gracefully, and watches their CPU time until they are gone.
-func (d *deployment) shutdown(nodes []scenario.Server, limit time.Duration) {
+func (d *deployment) shutdown(nodes []*server.Server, limit time.Duration) {
 	ended := make(chan struct{})
 	for _, node := range nodes {
 		go func() {
@@ -93,24 +73,11 @@ func (d *deployment) shutdown(nodes []scenario.Server, limit time.Duration) {
 func (d *deployment) restart(ctx context.Context, limit time.Duration) error {
 	d.shutdown(d.nodes, limit)
 	for _, node := range d.nodes {
-		pid, err := node.StartAgain(ctx)
-		if err != nil {
+		if err := node.StartAgain(ctx); err != nil {
 			return err
 		}
-		d.count(pid)
 	}
 	return nil
-}
-
-func (d *deployment) close() {
-	for _, node := range d.nodes {
-		node.Shutdown(0) // its data is deleted, so there is no drain to wait for
-		node.Stop()
-	}
-	if d.store != nil {
-		d.store.Stop()
-	}
-	_ = os.RemoveAll(d.dir)
 }
 
 // handshakesPerCore bounds the readers' unfinished handshakes. With thousands, the publisher
@@ -126,7 +93,7 @@ func withHandshakeLimit(ctx context.Context) context.Context {
 
 // dialNode makes a full TLS handshake. The end of ctx resets the connection, as a
 // load balancer would, which also leaves no port in TIME_WAIT.
-func dialNode(ctx context.Context, at scenario.Server) (net.Conn, error) {
+func dialNode(ctx context.Context, at *server.Server) (net.Conn, error) {
 	if running, ok := ctx.Value(handshakesKey{}).(chan struct{}); ok {
 		running <- struct{}{}
 		defer func() { <-running }()
@@ -137,14 +104,14 @@ func dialNode(ctx context.Context, at scenario.Server) (net.Conn, error) {
 	}
 	_ = socket.(*net.TCPConn).SetLinger(0)
 	context.AfterFunc(ctx, func() { _ = socket.Close() })
-	config := at.TLS().Clone()
+	config := at.TLS()
 	config.CurvePreferences = []tls.CurveID{tls.X25519} // as under the other loads
 	conn := tls.Client(socket, config)
 	return conn, conn.Handshake()
 }
 
 // clientOf returns an HTTP client whose connections end with ctx.
-func clientOf(ctx context.Context, at scenario.Server) *http.Client {
+func clientOf(ctx context.Context, at *server.Server) *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		DisableCompression: true,
 		DialTLSContext:     func(context.Context, string, string) (net.Conn, error) { return dialNode(ctx, at) },

@@ -3,10 +3,13 @@ package fleetload
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	relayclient "github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -93,7 +96,7 @@ func (l *returnLoad) dueBy(t time.Time) int {
 	if l.began.IsZero() {
 		return 0
 	}
-	return eventsIn(t.Sub(l.began), l.rate)
+	return int(math.Ceil(t.Sub(l.began).Seconds() * l.rate))
 }
 
 func (l *returnLoad) dueAt(number int) time.Time {
@@ -102,7 +105,7 @@ func (l *returnLoad) dueAt(number int) time.Time {
 
 // publish sends what is due until ctx ends. It repeats a batch until the server takes it.
 func (l *returnLoad) publish(ctx context.Context, source *events) {
-	for next := 0; ctx.Err() == nil; pause(ctx, publishEvery) {
+	for next := 0; ctx.Err() == nil; sleepFor(ctx, publishEvery) {
 		var batch []publication
 		for end := min(l.dueBy(time.Now()), next+maxBatch); next < end; next++ {
 			batch = append(batch, l.draw(source, next))
@@ -114,7 +117,7 @@ func (l *returnLoad) publish(ctx context.Context, source *events) {
 				break
 			}
 			l.lastError.Store(new(fmt.Errorf("publishing: %w", err)))
-			pause(ctx, quickRetry)
+			sleepFor(ctx, quickRetry)
 		}
 	}
 }
@@ -136,21 +139,21 @@ func (l *returnLoad) draw(source *events, number int) publication {
 func (l *returnLoad) read(ctx context.Context, i int) {
 	for ctx.Err() == nil {
 		a := l.absence.Load()
-		pause(ctx, max(time.Until(a.until), 0)+rand.N(a.spread+1))
+		sleepFor(ctx, max(time.Until(a.until), 0)+rand.N(a.spread+1))
 		node := i % len(l.at.nodes)
 		if a.moved {
 			node = len(l.at.nodes) - 1
 		}
 		for a.connections.Err() == nil && !l.attempt(a.connections, node, l.readers[i]) {
 			l.retries.Add(1)
-			pause(ctx, readerRetry/2+rand.N(readerRetry))
+			sleepFor(ctx, readerRetry/2+rand.N(readerRetry))
 		}
 	}
 }
 
 // probe keeps a reader of questions connected until ctx ends. It never resumes.
 func (l *returnLoad) probe(ctx context.Context, r *reader) {
-	for ; ctx.Err() == nil; pause(ctx, quickRetry) {
+	for ; ctx.Err() == nil; sleepFor(ctx, quickRetry) {
 		r.position = position{}
 		l.attempt(ctx, len(l.at.nodes)-1, r)
 	}
@@ -181,3 +184,6 @@ func (l *returnLoad) behind(readers []*reader, t time.Time) (count int) {
 	}
 	return count
 }
+
+// sleepFor returns early if ctx ends.
+func sleepFor(ctx context.Context, d time.Duration) { _ = relayclient.Pause(ctx, d) }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/nats-io/nkeys"
 
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // jetStreamConsumers is NATS with a stream for each team, and a consumer for each
@@ -28,15 +28,9 @@ type jetStreamConsumers struct {
 	publisher *natsConn // nil until it connects
 }
 
-func (j *jetStreamConsumers) start(ctx context.Context, o *Return, d *deployment) error {
-	env, err := j.signAccounts()
+func (j *jetStreamConsumers) open(ctx context.Context, o *Return, at *server.Server) (err error) {
+	j.admin, err = j.signUser("")
 	if err != nil {
-		return err
-	}
-	if j.admin, err = j.signUser(""); err != nil {
-		return err
-	}
-	if err := d.addNode(ctx, o, "nats-return.conf", append(env, "BENCH_DATA="+strconv.Quote(d.dir))...); err != nil {
 		return err
 	}
 	// A probe needs the questions of all streams, so they republish those.
@@ -47,13 +41,13 @@ func (j *jetStreamConsumers) start(ctx context.Context, o *Return, d *deployment
 	for i := range teams {
 		team := name('t', i)
 		requests = append(requests, "PUB $JS.API.STREAM.CREATE."+team+" answers"...)
-		requests = appendPayload(requests, fmt.Appendf(nil, config, team, deployedHistoryBytes/teams))
+		requests = appendPayload(requests, fmt.Appendf(nil, config, team, returnHistoryBytes/teams))
 	}
-	return j.ask(ctx, d.last(), requests, teams)
+	return j.ask(ctx, at, requests, teams)
 }
 
-// signAccounts makes an operator with two accounts, and returns the server's variables.
-func (j *jetStreamConsumers) signAccounts() ([]string, error) {
+// prepare makes an operator with two accounts, and returns the server's variables.
+func (j *jetStreamConsumers) prepare(context.Context, *server.Server, *deployment) ([]string, error) {
 	operator, operatorErr := nkeys.CreateOperator()
 	system, systemErr := nkeys.CreateAccount()
 	account, err := nkeys.CreateAccount()
@@ -116,7 +110,7 @@ func (j *jetStreamConsumers) token(user string, r role) (string, error) {
 	return j.signUser(fmt.Sprintf(`"pub":{"allow":[%q]},"sub":{"allow":["%s.*"]},`, create, user))
 }
 
-func (j *jetStreamConsumers) follow(ctx context.Context, at scenario.Server, r *reader) error {
+func (j *jetStreamConsumers) follow(ctx context.Context, at *server.Server, r *reader) error {
 	conn, err := dialNATS(ctx, at, r.token, j.subscribe(r))
 	if err != nil {
 		return err
@@ -154,7 +148,7 @@ func (*jetStreamConsumers) subscribe(r *reader) string {
 	return string(appendPayload([]byte("SUB "+inbox+" 1\r\nPUB "+create+" "+inbox), request))
 }
 
-func (j *jetStreamConsumers) publish(ctx context.Context, at scenario.Server, batch []publication) error {
+func (j *jetStreamConsumers) publish(ctx context.Context, at *server.Server, batch []publication) error {
 	var requests []byte
 	for _, p := range batch {
 		requests = appendSubject(append(requests, "PUB "...), p.agent, p.question)
@@ -164,7 +158,7 @@ func (j *jetStreamConsumers) publish(ctx context.Context, at scenario.Server, ba
 }
 
 // ask sends requests on the publisher's connection, and waits for their answers.
-func (j *jetStreamConsumers) ask(ctx context.Context, at scenario.Server, requests []byte, count int) (err error) {
+func (j *jetStreamConsumers) ask(ctx context.Context, at *server.Server, requests []byte, count int) (err error) {
 	if j.publisher == nil {
 		if j.publisher, err = dialNATS(ctx, at, j.admin, "SUB answers 1\r\n"); err != nil {
 			return err
@@ -189,7 +183,7 @@ type natsConn struct {
 	payload []byte
 }
 
-func dialNATS(ctx context.Context, at scenario.Server, token, commands string) (*natsConn, error) {
+func dialNATS(ctx context.Context, at *server.Server, token, commands string) (*natsConn, error) {
 	conn, err := dialNode(ctx, at)
 	if err != nil {
 		return nil, err

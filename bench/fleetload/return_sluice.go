@@ -10,11 +10,12 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
-	"slices"
 
-	"github.com/sluice-relay/sluice/bench/report"
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/server"
 )
+
+// returnHistoryBytes is what the relay and NATS keep.
+const returnHistoryBytes = 1 << 30
 
 // cursorRelay is the relay with readers that follow over SSE with a cursor, as the
 // public clients do.
@@ -26,35 +27,28 @@ type cursorRelay struct {
 	header http.Header
 }
 
-func (c *cursorRelay) start(ctx context.Context, o *Return, d *deployment) error {
-	access := filepath.Join(d.dir, "access.toml")
-	if err := c.writeAccess(access); err != nil {
-		return err
+func (c *cursorRelay) prepare(ctx context.Context, s *server.Server, d *deployment) ([]string, error) {
+	access := filepath.Join(s.Dir, "access.toml")
+	env := []string{"SLUICE_ACCESS=" + access, fmt.Sprintf("SLUICE_HISTORY=%dMiB", returnHistoryBytes>>20), "SLUICE_DELAY=250ms"}
+	if err := c.writeAccess(access); err != nil || !c.cluster {
+		return env, err
 	}
-	env := []string{
-		"SLUICE_ACCESS=" + access,
-		fmt.Sprintf("SLUICE_HISTORY=%dMiB", deployedHistoryBytes>>20),
-		fmt.Sprint("SLUICE_DELAY=", delay),
-		"AEP_MAX_SESSIONS=500", // the default, which scenario.Launch overrides
+	addr, err := d.startStore(ctx, s, server.JetStream(""))
+	if err != nil {
+		return nil, err
 	}
-	nodes := 1
-	if c.cluster {
-		store, err := scenario.LaunchJetStream(ctx, filepath.Join(o.Peers, "nats-server"), d.dir)
-		if err != nil {
-			return err
-		}
-		d.setStore(store)
-		env = append(env, "SLUICE_CLUSTER=nats://"+store.Addr)
-		nodes = 2
+	env = append(env, "SLUICE_CLUSTER=nats://"+addr)
+	first, err := s.StartBeside(ctx, server.Spec{Program: s.Spec.Program, TLS: true, Env: env}, true)
+	if err != nil {
+		return nil, err
 	}
-	for i := range nodes {
-		data := []string{"SLUICE_DATA=" + filepath.Join(d.dir, name('n', i))}
-		if err := d.addNode(ctx, o, report.TargetSluice, slices.Concat(env, data, o.Env)...); err != nil {
-			return err
-		}
-	}
+	d.nodes = append(d.nodes, first)
+	return env, nil
+}
+
+func (c *cursorRelay) open(ctx context.Context, _ *Return, at *server.Server) error {
 	token, err := c.sign("agents", "publish", "")
-	c.client = clientOf(ctx, d.last())
+	c.client = clientOf(ctx, at)
 	c.header = http.Header{"Authorization": {"Bearer " + token}, "Aep-Version": {"0.1"}, "Content-Type": {"application/x-ndjson"}}
 	return err
 }
@@ -63,7 +57,7 @@ func (c *cursorRelay) token(user string, r role) (string, error) {
 	return c.sign(user, "observe", r.filter())
 }
 
-func (*cursorRelay) follow(ctx context.Context, at scenario.Server, r *reader) error {
+func (*cursorRelay) follow(ctx context.Context, at *server.Server, r *reader) error {
 	conn, err := dialNode(ctx, at)
 	if err != nil {
 		return err
@@ -99,7 +93,7 @@ func (*cursorRelay) follow(ctx context.Context, at scenario.Server, r *reader) e
 // wholeLines drops a last line without its end, which may be half a cursor.
 func wholeLines(data []byte, _ bool) (int, []byte, error) { return bufio.ScanLines(data, false) }
 
-func (c *cursorRelay) publish(ctx context.Context, at scenario.Server, batch []publication) error {
+func (c *cursorRelay) publish(ctx context.Context, at *server.Server, batch []publication) error {
 	var body []byte
 	for _, p := range batch {
 		body = append(append(body, p.text...), '\n')

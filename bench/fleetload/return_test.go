@@ -6,51 +6,64 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
+	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
-// quickReturn returns the report of a small run with teams.
-func quickReturn(t *testing.T, peers, contestant string, cases []string) (string, error) {
+// withOwnRelay returns options in which the test binary is the relay.
+func withOwnRelay(t *testing.T) runner.Options {
 	t.Helper()
-	o := QuickReturn
-	o.Relay, o.Peers = quickOptions(t, peers).Relay, peers
-	o.Servers, o.Cases = []string{contestant}, cases
-	o.Teams = true
-	o.Rate = 200
-	var out strings.Builder
-	err := o.Run(t.Context(), &out, io.Discard)
-	return out.String(), err
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return runner.Options{Options: server.Options{Relay: self}}
 }
 
 func TestReadersReturnToEachServer(t *testing.T) {
 	for contestant, cases := range map[string][]string{
-		"sluice":       {caseAway, caseStragglers, caseRestart},
-		clusterName:    {caseRestart, caseMove},
-		natsName:       {caseAway, caseRestart},
-		centrifugoName: {caseAway},
-		redisName:      {caseRestart},
+		"sluice":           {caseAway, caseStragglers, caseRestart},
+		clusterName:        {caseRestart, caseMove},
+		"nats":             {caseAway, caseRestart},
+		"centrifugo":       {caseAway},
+		"centrifugo-redis": {caseRestart},
 	} {
 		t.Run(contestant, func(t *testing.T) {
 			t.Parallel()
-			peers := ""
+			common := withOwnRelay(t)
 			if contestant != "sluice" {
-				peers = installedPeers(t, strings.NewReplacer())
+				common.Peers = installedPeers(t, strings.NewReplacer())
 			}
-			if _, err := exec.LookPath("redis-server"); err != nil && contestant == redisName {
+			if _, err := exec.LookPath("redis-server"); err != nil && contestant == "centrifugo-redis" {
 				t.Skip(err)
 			}
-			text, err := quickReturn(t, peers, contestant, cases)
-			hasNote := strings.Contains(text, "\n- ")
-			if err != nil || hasNote || strings.Count(text, "| "+contestant+" |") != 1+len(cases) {
-				t.Errorf("%v\n%s", err, text)
+			o := QuickReturn
+			o.Servers, o.Cases = []string{contestant}, cases
+			o.Teams = true
+			o.Rate = 200
+			b, err := o.Benchmark(&common)
+			if err != nil {
+				t.Fatal(err)
+			}
+			run, err := runner.Run(t.Context(), b, common)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var measured []string
+			for _, s := range run.Benchmarks[0].Samples {
+				measured = append(measured, s.Load+s.Note)
+			}
+			if !slices.Equal(measured, append([]string{"connect"}, cases...)) {
+				t.Error(run.Markdown())
 			}
 		})
 	}
@@ -59,18 +72,22 @@ func TestReadersReturnToEachServer(t *testing.T) {
 // forgetful is a server that never replays.
 type forgetful struct{ resumer }
 
-func (f forgetful) follow(ctx context.Context, at scenario.Server, r *reader) error {
+func (f forgetful) follow(ctx context.Context, at *server.Server, r *reader) error {
 	r.position = position{}
 	return f.resumer.follow(ctx, at, r)
 }
 
 func TestAReturnFailsIfEventsAreMissing(t *testing.T) {
 	t.Parallel()
-	o := QuickReturn
-	o.Relay = quickOptions(t, "").Relay
-	lossy := trial{options: &o, contestant: forgetful{new(cursorRelay)}, sheet: new(returnSheet)}
-	lossy.sheet.log.Progress = io.Discard
-	if err := lossy.run(t.Context()); err == nil || !strings.Contains(err.Error(), "deliveries are missing") {
+	lossy := returnTrial{options: &QuickReturn, contestant: forgetful{new(cursorRelay)}}
+	relay := server.Sluice()
+	relay.TLS = true
+	relay.Prepare = func(ctx context.Context, s *server.Server) ([]string, error) {
+		return lossy.contestant.prepare(ctx, s, &lossy.at)
+	}
+	b := runner.Benchmark{Loads: []runner.Load{{Servers: []server.Spec{relay}, Open: runner.EachRound(lossy.run)}}}
+	_, err := runner.Run(t.Context(), b, withOwnRelay(t))
+	if !errors.Is(err, runner.ErrFailed) || !strings.Contains(err.Error(), "deliveries are missing") {
 		t.Error(err)
 	}
 }
@@ -118,7 +135,7 @@ func TestAReturnRefusesBadOptions(t *testing.T) {
 	} {
 		o := QuickReturn
 		edit(&o)
-		if err := o.Validate(); !errors.Is(err, ErrOptions) || !strings.Contains(err.Error(), want) {
+		if _, err := o.Benchmark(new(runner.Options)); !errors.Is(err, runner.ErrOptions) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)
 		}
 	}

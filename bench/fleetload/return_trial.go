@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 const (
@@ -17,48 +17,38 @@ const (
 	newProbeEvery = time.Second
 )
 
-// trial is one server in one round of a Return. It belongs to one goroutine.
-type trial struct {
+// returnTrial is one server in one round of a Return. It belongs to one goroutine.
+type returnTrial struct {
+	*runner.Trial
 	options    *Return
-	name       string
 	contestant resumer
-	sheet      *returnSheet
 
-	at      *deployment
+	at      deployment
 	load    *returnLoad
 	reset   context.CancelFunc // ends the readers' connections
 	probes  int                // made so far
 	stayed  *reader            // the probe that never leaves
 	counted faults             // in the cases so far
-	profile sync.WaitGroup
 
 	connecting time.Duration // CPU time
 	staying    float64       // cores
 }
 
-func (t *trial) isRelay() bool {
-	_, ok := t.contestant.(*cursorRelay)
-	return ok
-}
-
-func (t *trial) run(ctx context.Context) (err error) {
+func (t *returnTrial) run(ctx context.Context, trial *runner.Trial) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if t.at, err = newDeployment(); err != nil {
+	t.Trial = trial
+	t.at.nodes = append(t.at.nodes, t.Server)
+	t.at.used = map[int]time.Duration{}
+	t.Close(func() { t.at.shutdown(t.at.nodes, 0) }) // the data is deleted, so there is no drain to wait for
+	if err := t.contestant.open(ctx, t.options, t.Server); err != nil {
 		return err
 	}
-	defer t.at.close()
-	if err := t.contestant.start(ctx, t.options, t.at); err != nil {
+	t.load, err = newReturnLoad(t.options, t.contestant, &t.at)
+	if err != nil {
 		return err
 	}
-	if t.load, err = newReturnLoad(t.options, t.contestant, t.at); err != nil {
-		return err
-	}
-	defer func() {
-		t.profile.Wait()
-		cancel()
-		t.load.running.Wait()
-	}()
+	t.Close(t.load.running.Wait)
 	if err := t.connect(ctx); err != nil {
 		return fmt.Errorf("connecting: %w", err)
 	}
@@ -66,11 +56,13 @@ func (t *trial) run(ctx context.Context) (err error) {
 		return fmt.Errorf("before any reader left: %w", err)
 	}
 	for _, c := range returnCases {
-		if !slices.Contains(t.options.Cases, c) || (c == caseMove && t.name != clusterName) {
+		if !slices.Contains(t.options.Cases, c) || (c == caseMove && t.Spec.Name != clusterName) {
 			continue
 		}
-		if c == caseRestart && t.name == centrifugoName {
-			t.sheet.note(t.name, "a restart loses its history, so that case is left out")
+		if c == caseRestart && t.Spec.Name == volatileName {
+			if t.Round == 1 {
+				t.Note(c, "left out, because a restart loses its history")
+			}
 			continue
 		}
 		if err := t.measure(ctx, c); err != nil {
@@ -81,10 +73,10 @@ func (t *trial) run(ctx context.Context) (err error) {
 }
 
 // connect measures the readers' first connections, without events.
-func (t *trial) connect(ctx context.Context) error {
+func (t *returnTrial) connect(ctx context.Context) error {
 	l := t.load
 	t.sendAway(ctx, absence{spread: t.options.Spread})
-	t.startProfile("connect")
+	defer t.startProfile("connect")()
 	began := time.Now()
 	cpu, own := t.at.cpu(), ownCPU()
 	for i := range l.readers {
@@ -94,35 +86,33 @@ func (t *trial) connect(ctx context.Context) error {
 		return err
 	}
 	t.connecting = t.at.cpu() - cpu
-	t.sheet.add(t.name, "connect", returnFigures{
-		currentAfter: time.Since(began).Seconds(), serverCPU: t.connecting.Seconds(),
-		clientCPU: (ownCPU() - own).Seconds(), failedAttempts: float64(l.retries.Swap(0)),
-	})
-	t.profile.Wait()
+	t.Record("connect", currentAfter.Time(time.Since(began)), returnCPU.Time(t.connecting),
+		readersCPU.Time(ownCPU()-own), failedAttempts.Of(float64(l.retries.Swap(0))))
 	return nil
 }
 
 // stay starts publishing, and measures what connected readers cost.
-func (t *trial) stay(ctx context.Context) error {
+func (t *returnTrial) stay(ctx context.Context) error {
 	l := t.load
 	source, err := newEvents(l.shape)
 	if err != nil {
 		return err
 	}
-	if t.stayed, err = t.startProbe(ctx); err != nil {
+	t.stayed, err = t.startProbe(ctx)
+	if err != nil {
 		return err
 	}
 	l.began = time.Now()
 	l.running.Go(func() { l.publish(ctx, source) })
-	pause(ctx, t.options.Steady/3) // a warm-up
+	sleepFor(ctx, t.options.Steady/3) // a warm-up
 	began, cpu := time.Now(), t.at.cpu()
-	pause(ctx, t.options.Steady)
+	sleepFor(ctx, t.options.Steady)
 	t.staying = (t.at.cpu() - cpu).Seconds() / time.Since(began).Seconds()
 	return t.await(ctx, 0, t.notCurrent)
 }
 
-// measure plays one case, and adds its figures to the sheet.
-func (t *trial) measure(ctx context.Context, c string) error {
+// measure plays one case, and records its figures.
+func (t *returnTrial) measure(ctx context.Context, c string) error {
 	l := t.load
 	left := time.Now()
 	cpu, own := t.at.cpu(), ownCPU()
@@ -134,20 +124,20 @@ func (t *trial) measure(ctx context.Context, c string) error {
 	if c == caseRestart {
 		asked = time.Now() // no question can arrive while the server is down
 	}
-	t.startProfile(c)
+	defer t.startProfile(c)()
 	probing, stopProbes := context.WithCancel(ctx)
 	defer stopProbes()
 	probes, err := t.awaitReturn(probing, a.spread)
-	ended, used := time.Now(), (t.at.cpu() - cpu).Seconds()
+	ended, used := time.Now(), t.at.cpu()-cpu
 	if err != nil {
-		return fmt.Errorf("with %.1f s of CPU used, %w", used, err)
+		return fmt.Errorf("with %.1f s of CPU used, %w", used.Seconds(), err)
 	}
 	away := timesAway(l.readers, left)
 	connecting := t.connecting.Seconds() * float64(len(away)) / float64(len(l.readers))
-	f := returnFigures{
-		currentAfter: ended.Sub(a.until).Seconds(), medianAway: harness.Median(away),
-		serverCPU: used, cpuRatio: used / (connecting + t.staying*ended.Sub(left).Seconds()),
-		clientCPU: (ownCPU() - own).Seconds(), failedAttempts: float64(l.retries.Swap(0)),
+	values := []results.Value{
+		currentAfter.Time(ended.Sub(a.until)), medianAway.Of(results.Median(away)),
+		returnCPU.Time(used), returnCPURatio.Of(used.Seconds() / (connecting + t.staying*ended.Sub(left).Seconds())),
+		readersCPU.Time(ownCPU() - own), failedAttempts.Of(float64(l.retries.Swap(0))),
 	}
 
 	// What is still on its way must arrive too, or a lost event or a slow question
@@ -159,19 +149,20 @@ func (t *trial) measure(ctx context.Context, c string) error {
 	if err := t.await(ctx, 0, func() int { return l.behind(all, ended) }); err != nil {
 		return err
 	}
-	f[slowestQuestion] = t.slowestQuestion(t.stayed, asked)
+	question := t.slowestQuestion(t.stayed, asked)
+	var newcomer time.Duration
 	for r, began := range probes {
-		f[slowestQuestion] = max(f[slowestQuestion], t.slowestQuestion(r, asked))
-		f[slowestNewcomer] = max(f[slowestNewcomer], r.snapshot().opened.Sub(began).Seconds())
+		question = max(question, t.slowestQuestion(r, asked))
+		newcomer = max(newcomer, r.snapshot().opened.Sub(began))
 	}
-	err = t.countFaults(f)
-	t.sheet.add(t.name, c, f)
-	t.profile.Wait()
+	counts, err := t.countFaults()
+	values = append(values, slowestQuestion.Time(question), slowestNewcomer.Time(newcomer))
+	t.Record(c, append(values, counts...)...)
 	return err
 }
 
 // interrupt ends the readers' connections, and returns when they can come back.
-func (t *trial) interrupt(ctx context.Context, c string) error {
+func (t *returnTrial) interrupt(ctx context.Context, c string) error {
 	o := t.options
 	a := absence{until: time.Now(), spread: o.Spread, moved: c == caseMove, connections: t.load.absence.Load().connections}
 	switch c {
@@ -187,12 +178,12 @@ func (t *trial) interrupt(ctx context.Context, c string) error {
 	}
 	a.until = a.until.Add(o.Away)
 	t.sendAway(ctx, a)
-	pause(ctx, time.Until(a.until))
+	sleepFor(ctx, time.Until(a.until))
 	return nil
 }
 
 // sendAway resets the readers' connections.
-func (t *trial) sendAway(ctx context.Context, a absence) {
+func (t *returnTrial) sendAway(ctx context.Context, a absence) {
 	reset := t.reset
 	a.connections, t.reset = context.WithCancel(withHandshakeLimit(ctx))
 	t.load.absence.Store(&a)
@@ -203,15 +194,16 @@ func (t *trial) sendAway(ctx context.Context, a absence) {
 
 // awaitReturn waits until all readers are current. It starts new probes meanwhile,
 // and returns when each began.
-func (t *trial) awaitReturn(ctx context.Context, spread time.Duration) (map[*reader]time.Time, error) {
+func (t *returnTrial) awaitReturn(ctx context.Context, spread time.Duration) (map[*reader]time.Time, error) {
 	probes := map[*reader]time.Time{}
 	var latest time.Time
 	var failed error
 	err := t.await(ctx, spread, func() int {
 		if time.Since(latest) >= newProbeEvery {
 			latest = time.Now()
-			var r *reader
-			if r, failed = t.startProbe(ctx); failed != nil {
+			r, err := t.startProbe(ctx)
+			if err != nil {
+				failed = err
 				return 0
 			}
 			probes[r] = latest
@@ -224,14 +216,14 @@ func (t *trial) awaitReturn(ctx context.Context, spread time.Duration) (map[*rea
 	return probes, err
 }
 
-func (t *trial) notCurrent() int {
+func (t *returnTrial) notCurrent() int {
 	return t.load.behind(t.load.readers, time.Now().Add(-t.options.Lag))
 }
 
 // await polls until no reader is behind, for at most spread and the limit.
-func (t *trial) await(ctx context.Context, spread time.Duration, behind func() int) error {
+func (t *returnTrial) await(ctx context.Context, spread time.Duration, behind func() int) error {
 	began, limit := time.Now(), spread+t.options.Limit
-	for pause(ctx, checkEvery); ctx.Err() == nil; pause(ctx, checkEvery) {
+	for sleepFor(ctx, checkEvery); ctx.Err() == nil; sleepFor(ctx, checkEvery) {
 		count := behind()
 		if count == 0 {
 			return nil
@@ -251,7 +243,7 @@ func (t *trial) await(ctx context.Context, spread time.Duration, behind func() i
 	return ctx.Err()
 }
 
-func (t *trial) startProbe(ctx context.Context) (*reader, error) {
+func (t *returnTrial) startProbe(ctx context.Context) (*reader, error) {
 	t.probes++
 	r, err := t.load.newReader(name('p', t.probes), role{part: followsQuestions}, t.load.questions)
 	if err == nil {
@@ -260,26 +252,22 @@ func (t *trial) startProbe(ctx context.Context) (*reader, error) {
 	return r, err
 }
 
-func (t *trial) startProfile(c string) {
-	if during := t.options.During; during != nil && t.isRelay() {
-		t.profile.Go(func() { during("return-"+t.name+"-"+c, t.at.last().Admin) })
-	}
+func (t *returnTrial) startProfile(c string) (wait func()) {
+	return t.Profile("return-" + t.Spec.Name + "-" + c)
 }
 
-// slowestQuestion returns the longest that a probe waited for a question after since,
-// in seconds.
-func (t *trial) slowestQuestion(r *reader, since time.Time) float64 {
-	var slowest time.Duration
+// slowestQuestion returns the longest that a probe waited for a question after since.
+func (t *returnTrial) slowestQuestion(r *reader, since time.Time) (slowest time.Duration) {
 	for _, q := range r.snapshot().questions {
 		waited := min(q.at.Sub(t.load.dueAt(q.number)), q.at.Sub(since))
 		slowest = max(slowest, waited)
 	}
-	return slowest.Seconds()
+	return slowest
 }
 
-// countFaults adds those of the latest case to f. A repeated event is no error: the
+// countFaults returns those of the latest case. A repeated event is no error: the
 // publisher sends a batch again if a restart took its acknowledgement.
-func (t *trial) countFaults(f returnFigures) error {
+func (t *returnTrial) countFaults() ([]results.Value, error) {
 	var sum faults
 	for _, r := range t.load.readers {
 		s := r.snapshot()
@@ -287,24 +275,25 @@ func (t *trial) countFaults(f returnFigures) error {
 		sum.repeated += s.repeated
 		sum.foreign += s.foreign
 	}
-	f[missingEvents] = float64(sum.missing - t.counted.missing)
-	f[repeatedEvents] = float64(sum.repeated - t.counted.repeated)
+	counts := []results.Value{
+		missingEvents.Of(float64(sum.missing - t.counted.missing)), repeatedEvents.Of(float64(sum.repeated - t.counted.repeated)),
+	}
 	t.counted = sum
 	if sum.missing+sum.foreign > 0 {
-		return fmt.Errorf("%d deliveries are missing or out of order, and %d went to a wrong reader", sum.missing, sum.foreign)
+		return counts, fmt.Errorf("%d deliveries are missing or out of order, and %d went to a wrong reader", sum.missing, sum.foreign)
 	}
-	return nil
+	return counts, nil
 }
 
-// timesAway returns, for each reader that has left since a time, the seconds until it
+// timesAway returns, for each reader that has left since a time, the nanoseconds until it
 // had subscribed again.
-func timesAway(readers []*reader, since time.Time) (seconds []float64) {
+func timesAway(readers []*reader, since time.Time) (times []float64) {
 	for _, r := range readers {
 		if s := r.snapshot(); s.closed.After(since) {
-			seconds = append(seconds, s.opened.Sub(s.closed).Seconds())
+			times = append(times, float64(s.opened.Sub(s.closed)))
 		}
 	}
-	return seconds
+	return times
 }
 
 func ownCPU() time.Duration {

@@ -4,5 +4,5 @@
 // It writes both encodings by hand, so that it shares no code with the decoder that
 // it measures. A run fails unless the relay's counters account for every span.
 //
-// Thread rule: Run starts its own goroutines, and ends them before it returns.
+// Thread rule: a round starts its own goroutines, and ends them before it returns.
 package otlpload

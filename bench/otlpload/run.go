@@ -11,8 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -21,9 +23,22 @@ const (
 	probePause = 5 * time.Millisecond
 )
 
-const method = "4 exporters each send 512 spans at a time to a new relay, uncompressed, as fast as it answers. " +
-	"Every other mapped span is a tool call, which makes two events. Figures are medians of the rounds. " +
-	"The loops' latency is that of GET /healthz, asked 5 ms after each answer; its CPU time is included."
+var (
+	recordRate  = results.Measure{Name: "records/s", Unit: results.Count}
+	recordCPU   = results.Measure{Name: "CPU per record", Unit: results.Nanos}
+	recordBytes = results.Measure{Name: "size of a record", Unit: results.Bytes}
+)
+
+var layout = results.Layout{
+	Name: "otlp", Title: "OpenTelemetry",
+	Method: "4 exporters each send 512 spans at a time to a new relay, uncompressed, as fast as it answers. " +
+		"Every other mapped span is a tool call, which makes two events.",
+	Tables: []results.Table{{Title: "Intake", Measures: []results.Measure{recordRate, recordCPU, recordBytes}}, {
+		Title:    "The loops' latency",
+		Note:     "This is the latency of GET /healthz, asked 5 ms after each answer. Its CPU time is included above.",
+		Measures: []results.Measure{results.P50, results.P99, results.Slowest},
+	}},
+}
 
 // Options is the size of a run.
 type Options struct {
@@ -36,9 +51,6 @@ var (
 	Standard = Options{Rounds: 3, Round: 2500 * time.Millisecond}
 	Quick    = Options{Rounds: 1, Round: 100 * time.Millisecond}
 )
-
-// WithRounds returns o with n rounds.
-func (o Options) WithRounds(n int) Options { return Options{n, o.Round} }
 
 // mix is a load: one span in every is mapped. With 0, nothing is exported.
 type mix struct {
@@ -55,53 +67,50 @@ var mixes = []mix{
 	{"JSON, no span dropped", 1, true},
 }
 
-// Run measures each load and writes the report to out.
-func (o Options) Run(ctx context.Context, launch harness.Launcher, out, progress io.Writer) error {
-	sheet := &harness.Sheet{Progress: progress}
+// Benchmark returns the benchmark. Each load has one relay for all its rounds.
+func (o Options) Benchmark() runner.Benchmark {
+	b := runner.Benchmark{Layout: layout, Rounds: o.Rounds}
 	for _, m := range mixes {
-		relay, err := launch.Start()
-		if err != nil {
-			return err
+		open := func(_ context.Context, t *runner.Trial) (runner.Play, error) {
+			own := &trial{mix: m, relay: t.Server}
+			if m.every > 0 {
+				own.template = template(m.every)
+			}
+			t.Defer(func() error { return errors.Join(own.relay.Stop(), own.relay.CheckLog()) })
+			return func(ctx context.Context) error {
+				return t.Measure(m.name, func() ([]results.Value, error) { return own.measure(ctx, o.Round) })
+			}, nil
 		}
-		t := &trial{mix: m, relay: relay}
-		if err := errors.Join(t.measure(ctx, o, sheet), relay.CloseChecked()); err != nil {
-			return fmt.Errorf("%s: %w", m.name, err)
-		}
+		b.Loads = append(b.Loads, runner.Load{Name: m.name, Servers: []server.Spec{server.Sluice()}, Keep: runner.Always, Open: open})
 	}
-	return sheet.WriteReport(out, "OpenTelemetry", method)
+	return b
 }
 
 // trial is one load on one relay.
 type trial struct {
 	mix
-	relay    *harness.Relay
+	relay    *server.Server
 	template field
 	exports  atomic.Int64
-	latency  load.Histogram // owned by the prober
+	latency  *load.Histogram // of this round; owned by the prober
 }
 
-func (t *trial) measure(ctx context.Context, o Options, sheet *harness.Sheet) error {
-	if t.every > 0 {
-		t.template = template(t.every)
+func (t *trial) measure(ctx context.Context, length time.Duration) ([]results.Value, error) {
+	t.latency = new(load.Histogram)
+	before, began := t.exports.Load(), time.Now()
+	cpu, err := t.relay.CPUDuring(func() error { return t.round(ctx, began.Add(length)) })
+	if err != nil {
+		return nil, err
 	}
-	var rates, costs []float64
-	for range o.Rounds {
-		before, began := t.exports.Load(), time.Now()
-		cpu, err := harness.CPUDuring(t.relay.PID(), func() error { return t.round(ctx, began.Add(o.Round)) })
-		if err != nil {
-			return err
-		}
+	values := []results.Value{
+		results.P50.Time(t.latency.Quantile(0.5)), results.P99.Time(t.latency.Quantile(0.99)), results.Slowest.Time(t.latency.Max()),
+	}
+	if t.every > 0 {
 		spans := float64((t.exports.Load() - before) * exportSpans)
-		rates, costs = append(rates, spans/time.Since(began).Seconds()), append(costs, cpu.Seconds()*1e6/spans)
+		values = append(values, recordRate.Of(spans/time.Since(began).Seconds()), recordCPU.Of(float64(cpu)/spans),
+			recordBytes.Of(float64(len(exportOf(t.template, t.json, 1))/exportSpans)))
 	}
-	if t.every > 0 {
-		sheet.Add(t.name, "records a second", "%.0f", harness.Median(rates))
-		sheet.Add(t.name, "CPU for a record", "%.1f µs, of %d bytes", harness.Median(costs), len(exportOf(t.template, t.json, 1))/exportSpans)
-	}
-	ms := func(d time.Duration) float64 { return d.Seconds() * 1e3 }
-	sheet.Add(t.name, "the loops' latency: p50, p99, max", "%.2f, %.2f, %.2f ms",
-		ms(t.latency.Quantile(0.5)), ms(t.latency.Quantile(0.99)), ms(t.latency.Max()))
-	return t.check()
+	return values, t.check()
 }
 
 // round exports and probes until end, each at least once.

@@ -1,12 +1,12 @@
 package otlpload
 
 import (
-	"io"
 	"os"
-	"regexp"
-	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
@@ -15,14 +15,23 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestRunReportsEachLoad(t *testing.T) {
-	var out strings.Builder
-	if err := Quick.Run(t.Context(), testrelay.Spawn, &out, io.Discard); err != nil {
+func TestEachLoadIsMeasured(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
 		t.Fatal(err)
 	}
-	for pattern, want := range map[string]int{`a second \| [1-9]`: 4, `\d µs`: 4, `\d ms \|`: 5} {
-		if got := len(regexp.MustCompile(pattern).FindAllString(out.String(), -1)); got != want {
-			t.Errorf("%s occurs %d times, want %d, in\n%s", pattern, got, want, &out)
+	o := server.Options{Relay: self, Env: []string{testrelay.Environ()}}
+	run, err := runner.Run(t.Context(), Quick.Benchmark(), runner.Options{Options: o})
+	if err != nil {
+		t.Fatal(err)
+	}
+	figure := func(load string, m results.Measure) float64 {
+		return run.Benchmarks[0].Series(results.Key{Load: load, Server: "sluice"}, m).Median()
+	}
+	for _, m := range mixes {
+		exported := min(figure(m.name, recordRate), figure(m.name, recordCPU), figure(m.name, recordBytes)) > 0
+		if exported != (m.every > 0) || figure(m.name, results.P99) <= 0 {
+			t.Errorf("%s lacks a figure in\n%s", m.name, run.Markdown())
 		}
 	}
 }

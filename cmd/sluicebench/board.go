@@ -1,14 +1,10 @@
 package main
 
 import (
-	"context"
-	"errors"
-	"io"
-
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/bench/fleetload"
-	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 const boardHelp = `Plays the demo's agents five times, each on a new relay: with nobody watching, with
@@ -22,22 +18,20 @@ const (
 	flagQuestionEvery = "question-every"
 )
 
-func (a *app) boardCommand() *cli.Command {
-	return a.suite("board", "measure viewers of the session list", boardHelp, a.runBoard,
+func (a *app) boardCommand() *cli.Command { return a.benchmarkCommand(boardEntry()) }
+
+func boardEntry() entry {
+	flags := []cli.Flag{
+		&cli.IntFlag{Name: flagRounds, Value: 1, Usage: "measure `N` times as long"},
 		&cli.IntFlag{Name: flagViewers, Value: fleetload.StandardBoard.Viewers, Usage: "connect `N` viewers of all rows, and ten times as many in teams"},
 		&cli.IntFlag{Name: flagQuestionEvery, Value: fleetload.StandardBoard.QuestionEvery, Usage: "let at most one in `N` events be a question; 1 keeps all of the demo's"},
-	)
+	}
+	return entry{name: "board", usage: "measure viewers of the session list", help: boardHelp, flags: flags, benchmark: boardBenchmark}
 }
 
-func (a *app) runBoard(ctx context.Context, cmd *cli.Command, out io.Writer) error {
-	b := sheetOptions(cmd, fleetload.StandardBoard, fleetload.QuickBoard)
-	b.QuestionEvery = cmd.Int(flagQuestionEvery)
-	if cmd.IsSet(flagViewers) {
-		b.Viewers = cmd.Int(flagViewers)
-	}
-	err := b.Run(ctx, fleetload.Options{Relay: cmd.String(flagRelay), Env: cmd.StringSlice(flagEnv), Progress: a.stderr}, out)
-	if errors.Is(err, fleetload.ErrOptions) {
-		return cmdline.UsageError{Err: err}
-	}
-	return err
+func boardBenchmark(cmd *cli.Command, o *runner.Options) (runner.Benchmark, error) {
+	b := sizes(o, fleetload.StandardBoard, fleetload.QuickBoard)
+	applyFlag(cmd, flagQuestionEvery, cmd.Int, &b.QuestionEvery)
+	applyFlag(cmd, flagViewers, cmd.Int, &b.Viewers)
+	return b.Benchmark(o.Rounds)
 }

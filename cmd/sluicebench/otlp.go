@@ -1,12 +1,10 @@
 package main
 
 import (
-	"context"
-	"io"
-
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/bench/otlpload"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 const otlpHelp = `Sends OpenTelemetry spans as fast as the relay takes them, in protobuf and in JSON:
@@ -14,9 +12,13 @@ a coding agent's mix, of which most are dropped, and a framework's, of which non
 Measures records a second, the relay's CPU time for a record, and how long the loops
 take to answer meanwhile. The report is written to otlp.md in the --out directory.`
 
-func (a *app) otlpCommand() *cli.Command {
-	return a.suite("otlp", "measure the intake of OpenTelemetry", otlpHelp,
-		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
-			return sheetOptions(cmd, otlpload.Standard, otlpload.Quick).Run(ctx, launcher(cmd), out, a.stderr)
-		})
+func (a *app) otlpCommand() *cli.Command { return a.benchmarkCommand(otlpEntry()) }
+
+func otlpEntry() entry {
+	return entry{
+		name: "otlp", usage: "measure the intake of OpenTelemetry", help: otlpHelp,
+		benchmark: func(_ *cli.Command, o *runner.Options) (runner.Benchmark, error) {
+			return sizes(o, otlpload.Standard, otlpload.Quick).Benchmark(), nil
+		},
+	}
 }

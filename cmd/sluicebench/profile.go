@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/fleetload"
 	"github.com/sluice-relay/sluice/bench/report"
+	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/bench/scenario"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
@@ -111,15 +112,15 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 
 // profileReturn records the relay while its readers connect, and while they come back.
 func (a *app) profileReturn(ctx context.Context, cmd *cli.Command) error {
-	r := recorder{dir: cmd.String(flagOut), length: returnProfileLength}
-	o := fleetload.StandardReturn.WithRounds(1)
-	o.Relay = cmd.String(flagRelay)
-	o.Env = cmd.StringSlice(flagEnv)
-	o.Servers = []string{report.TargetSluice}
-	o.Cases = []string{"away"}
-	o.During = r.record
-	err := o.Run(ctx, io.Discard, a.stderr)
-	return errors.Join(err, r.err)
+	common := a.commonOptions(cmd)
+	common.Rounds, common.ProfileDir = 1, cmd.String(flagOut)
+	o := fleetload.StandardReturn
+	o.Servers, o.Cases = []string{"sluice"}, []string{"away"}
+	b, err := o.Benchmark(&common)
+	if err == nil {
+		_, err = runner.Run(ctx, b, common)
+	}
+	return err
 }
 
 // fleetLoad returns the name of the load that profiles a part of "sluicebench fleet".
