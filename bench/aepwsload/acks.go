@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 )
 
@@ -23,33 +24,31 @@ type Flood struct {
 // source, so its IDs cannot collide with another publisher's (B56).
 type publisher struct {
 	*conn
-	event        template
-	sent, acked  int
-	last         int64 // number of the event that was acknowledged last
-	numbers      []int64
-	id, out      []byte
-	firstOfAll   int // number in the first event ID
-	keepsNumbers bool
+	event       template
+	sent, acked int
+	numbers     []int64 // in the log, of the acknowledged events
+	id, out     []byte
 }
 
 // newPublisher opens the aepws session of publisher n. kind is its event type.
-func newPublisher(addr, kind string, n, first int, keepsNumbers bool) (*publisher, error) {
+func newPublisher(addr, kind string, n int) (*publisher, error) {
 	k, err := dial(addr)
 	if err != nil {
 		return nil, err
 	}
-	return &publisher{
-		conn: k, firstOfAll: first, keepsNumbers: keepsNumbers,
-		event: newTemplate(fmt.Sprintf(`{"aep_version":"0.1","id":"bench-0000000000","type":%q,"source":"bench.%d",`+
-			`"target":"s00000","created_at":"2026-01-01T00:00:00Z","payload":{"text":"%%s"}}`, kind, n), eventBytes),
-	}, nil
+	return &publisher{conn: k, event: storedEvent(kind, n)}, nil
+}
+
+func storedEvent(kind string, source int) template {
+	return newTemplate(fmt.Sprintf(`{"aep_version":"0.1","id":"bench-0000000000","type":%q,"source":"bench.%d",`+
+		`"target":"s00000","created_at":"2026-01-01T00:00:00Z","payload":{"text":"%%s"}}`, kind, source), eventBytes)
 }
 
 // send publishes n events in one write.
 func (p *publisher) send(n int) error {
 	p.out = p.out[:0]
 	for range n {
-		p.out = p.event.append(p.out, p.firstOfAll+p.sent, 0)
+		p.out = p.event.append(p.out, p.sent, 0)
 		p.sent++
 	}
 	_, err := p.Write(p.out)
@@ -61,18 +60,15 @@ func (p *publisher) send(n int) error {
 func (p *publisher) receive() (n int, err error) {
 	for n == 0 || (p.acked < p.sent && p.in.Buffered() > 0) {
 		p.id = append(p.id[:0], "bench-0000000000"...)
-		digits(p.id[len("bench-"):], p.firstOfAll+p.acked)
+		digits(p.id[len("bench-"):], p.acked)
 		seq, err := p.acknowledged(p.id)
 		if err != nil {
 			return n, err
 		}
-		if seq <= p.last {
-			return n, fmt.Errorf("%w: number %d after %d", errWrong, seq, p.last)
+		if p.acked > 0 && seq <= p.numbers[p.acked-1] {
+			return n, fmt.Errorf("%w: number %d after %d", errWrong, seq, p.numbers[p.acked-1])
 		}
-		p.last = seq
-		if p.keepsNumbers {
-			p.numbers = append(p.numbers, seq)
-		}
+		p.numbers = append(p.numbers, seq)
 		p.acked++
 		n++
 	}
@@ -98,27 +94,31 @@ func (p *publisher) publish(window int, more func() bool) error {
 	}
 }
 
-// flood returns acknowledged events per second and the relay's CPU time per
-// event in microseconds.
-func (r *relay) flood(ctx context.Context, f Flood) (perSecond, micros float64, err error) {
-	all := make([]*publisher, f.Publishers)
-	defer func() {
-		for _, p := range all {
-			if p != nil {
-				_ = p.Close()
-			}
+// relayLoad measures acknowledged events per second.
+func (f Flood) relayLoad() runner.Load {
+	name := fmt.Sprintf("%d publishers, %d events in flight each", f.Publishers, f.Window)
+	play := func(ctx context.Context, t *runner.Trial) error { return f.flood(ctx, t, name) }
+	return runner.Load{Name: name, Servers: []server.Spec{sluice()}, Open: runner.EachRound(play)}
+}
+
+// flood needs an empty log, so it cannot be repeated.
+func (f Flood) flood(ctx context.Context, t *runner.Trial, name string) error {
+	r := relayOf(t)
+	var all []*publisher
+	for i := range f.Publishers {
+		p, err := newPublisher(r.Addr, "bench.flood", i)
+		if err != nil {
+			return err
 		}
-	}()
-	for i := range all {
-		if all[i], err = newPublisher(r.Addr, "bench.flood", i, 0, true); err != nil {
-			return 0, 0, err
-		}
+		t.Defer(p.Close)
+		all = append(all, p)
 	}
 	if err := r.awaitIdle(ctx); err != nil {
-		return 0, 0, err
+		return err
 	}
+	defer t.Profile(name)()
 	began := time.Now()
-	cpu, err := harness.CPUDuring(r.PID(), func() error {
+	cpu, err := r.CPUDuring(func() error {
 		errs := make([]error, len(all))
 		var running sync.WaitGroup
 		for i, p := range all {
@@ -131,10 +131,19 @@ func (r *relay) flood(ctx context.Context, f Flood) (perSecond, micros float64, 
 	})
 	took := time.Since(began)
 	if err != nil {
-		return 0, 0, err
+		return err
 	}
 	n, err := dense(all)
-	return float64(n) / took.Seconds(), cpu.Seconds() * 1e6 / float64(n), err
+	if err == nil {
+		t.Record(name, throughput(n, took, cpu)...)
+	}
+	return err
+}
+
+// throughput returns the rate of some events, and the relay's CPU time for each.
+func throughput(events int, took, cpu time.Duration) []results.Value {
+	n := float64(events)
+	return []results.Value{results.EventsPerSecond.Of(n / took.Seconds()), results.CPUPerEvent.Of(float64(cpu) / n)}
 }
 
 // dense counts the acknowledged events and checks that they are numbered 1 to n
@@ -156,63 +165,42 @@ func dense(all []*publisher) (int, error) {
 	return total, nil
 }
 
-// floods measures the relay's throughput, then alternates between two stores
-// with different commit sizes.
-func (s *suite) floods(ctx context.Context) error {
-	f := s.o.Flood
-	var relayed, micros, grouped, alone, size []float64
-	for round := range s.o.Rounds {
-		err := s.p.with(func(r *relay) error {
-			rate, cpu, err := r.flood(ctx, f)
-			relayed, micros = append(relayed, rate), append(micros, cpu)
-			s.Logf("flood, round %d: %.0f events/s acknowledged, %.2f us each", round+1, rate, cpu)
-			return err
-		})
-		if err != nil {
-			return err
+// ownCommits names the log without group commit.
+const ownCommits = "a commit each"
+
+var eventsPerCommit = results.Measure{Name: "events per commit", Unit: results.Count}
+
+// logLoad compares two sizes of commits, on a store in this process.
+func (f Flood) logLoad() runner.Load {
+	open := f.Publishers * f.Window
+	name := fmt.Sprint(open, " appends in flight")
+	play := func(ctx context.Context, t *runner.Trial) error {
+		config := aepwsstore.Config{Path: filepath.Join(t.Server.Dir, "log.db"), QueueCount: 2 * open, MaxEvents: 1 << 40, MaxBytes: 1 << 40}
+		if t.Spec.Name == ownCommits {
+			config.GroupCount = 1
 		}
-		for turn := range 2 {
-			group := (turn + round) % 2 // 0 is the store's default
-			rate, commit, err := appends(ctx, group, f.Publishers*f.Window, f.Length)
-			if err != nil {
-				return err
-			}
-			s.Logf("flood, round %d, log, %s: %.0f events/s, %.1f a commit", round+1, [2]string{"group commit", "a commit each"}[group], rate, commit)
-			if group == 1 {
-				alone = append(alone, rate)
-				continue
-			}
-			grouped, size = append(grouped, rate), append(size, commit)
+		values, err := appends(ctx, config, open, f.Length)
+		if err == nil {
+			t.Record(name, values...)
 		}
+		return err
 	}
-	name := fmt.Sprintf("%d publishers, %d events of %d bytes unanswered each", f.Publishers, f.Window, eventBytes)
-	s.Add(name, "events/s acknowledged by the relay; CPU per event", "%.0f; %.2f us", harness.Median(relayed), harness.Median(micros))
-	name = fmt.Sprintf("the event log alone, %d events unanswered", f.Publishers*f.Window)
-	s.Add(name, "events/s, group commit; one commit per event", "%.0f; %.0f", harness.Median(grouped), harness.Median(alone))
-	s.Add(name, "per-round ratio", "%s", harness.Spread(ratios(grouped, alone)))
-	s.Add(name, "events per group commit", "%.1f", harness.Median(size))
-	return nil
+	return runner.Load{Name: name, Servers: []server.Spec{{Name: "group commit"}, {Name: ownCommits}}, Open: runner.EachRound(play)}
 }
 
-// appends writes to an in-process store for d, with open events in flight. It
-// returns events per second and per commit. The numbers must be consecutive
-// (AEPWSLOAD-2).
-func appends(ctx context.Context, group, open int, d time.Duration) (perSecond, perCommit float64, err error) {
-	dir, err := os.MkdirTemp("", "aepwsload")
+// appends writes to a new store for d, with open events in flight. The numbers
+// must be consecutive (AEPWSLOAD-2).
+func appends(ctx context.Context, config aepwsstore.Config, open int, d time.Duration) (_ []results.Value, err error) {
+	l, err := aepwsstore.Open(config)
 	if err != nil {
-		return 0, 0, err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	l, err := aepwsstore.Open(aepwsstore.Config{Path: filepath.Join(dir, "log.db"), GroupCount: group, QueueCount: 2 * open, MaxEvents: 1 << 40, MaxBytes: 1 << 40})
-	if err != nil {
-		return 0, 0, err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, l.Close()) }()
-	event := newTemplate(`{"aep_version":"0.1","id":"bench-0000000000","type":"bench.flood","source":"bench",`+
-		`"target":"s00000","created_at":"2026-01-01T00:00:00Z","payload":{"text":"%s"}}`, eventBytes)
+	event := storedEvent("bench.flood", 0)
 	free := make(chan struct{}, open)
-	failed := make(chan error, 1)
-	var last int64 // owned by the writer goroutine
+	// The writer's goroutine owns these until the last append has ended.
+	var last int64
+	var failed error
 	n, began := 0, time.Now()
 	for ; time.Since(began) < d && ctx.Err() == nil; n++ {
 		free <- struct{}{}
@@ -224,11 +212,8 @@ func appends(ctx context.Context, group, open int, d time.Duration) (perSecond, 
 				err = fmt.Errorf("%w: number %d after %d", errWrong, got.Seq, last)
 			}
 			last = got.Seq
-			if err != nil {
-				select {
-				case failed <- err:
-				default:
-				}
+			if failed == nil {
+				failed = err
 			}
 			<-free
 		})
@@ -237,14 +222,7 @@ func appends(ctx context.Context, group, open int, d time.Duration) (perSecond, 
 		free <- struct{}{}
 	}
 	took := time.Since(began).Seconds()
-	select {
-	case err := <-failed:
-		return 0, 0, err
-	default:
-	}
-	if err := ctx.Err(); err != nil {
-		return 0, 0, err
-	}
 	st := l.Stats()
-	return float64(n) / took, float64(st.Requests) / float64(st.Groups), nil
+	values := []results.Value{results.EventsPerSecond.Of(float64(n) / took), eventsPerCommit.Of(float64(st.Requests) / float64(st.Groups))}
+	return values, errors.Join(failed, ctx.Err())
 }

@@ -4,15 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
+
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // Ahead publishes events without waiting for any answer, half-closes, and fails
-// unless all are acknowledged in order. It writes the rate to out.
-func Ahead(ctx context.Context, program Program, events int, out io.Writer) error {
-	return program.with(func(r *relay) error {
-		p, err := newPublisher(r.Addr, "bench.ahead", 0, 0, false)
+// unless all are acknowledged in order.
+func Ahead(events int) runner.Benchmark {
+	name := fmt.Sprintf("%d events (%d MiB) acknowledged", events, events*eventBytes>>20)
+	play := func(ctx context.Context, t *runner.Trial) error {
+		p, err := newPublisher(relayOf(t).Addr, "bench.ahead", 0)
 		if err != nil {
 			return err
 		}
@@ -25,13 +29,16 @@ func Ahead(ctx context.Context, program Program, events int, out io.Writer) erro
 			err = errors.Join(err, ctx.Err())
 		}
 		took := time.Since(began)
-		if err = errors.Join(err, p.Close(), <-sent); err != nil {
+		if err := errors.Join(err, p.Close(), <-sent); err != nil {
 			return fmt.Errorf("after %d of %d acknowledgements: %w", reader.acked, events, err)
 		}
-		_, err = fmt.Fprintf(out, "%d events (%d MiB) acknowledged, %.0f a second\n",
-			events, events*eventBytes>>20, float64(events)/took.Seconds())
-		return err
-	})
+		t.Record(name, results.EventsPerSecond.Of(float64(events)/took.Seconds()))
+		return nil
+	}
+	return runner.Benchmark{
+		Layout: results.Layout{Name: "ahead", Title: "A publisher ahead of the disk"},
+		Loads:  []runner.Load{{Name: name, Servers: []server.Spec{sluice()}, Open: runner.EachRound(play)}},
+	}
 }
 
 func (p *publisher) sendAndHalfClose(events int) error {

@@ -3,15 +3,14 @@ package aepwsload
 import (
 	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strconv"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/load"
 	codec "github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
@@ -29,8 +28,15 @@ var errAnswer = errors.New("aepwsload: unexpected answer")
 // goroutine.
 type conn struct {
 	net.Conn
-	in   *bufio.Reader
-	text []byte // the last message read
+	in      *bufio.Reader
+	frames  wsframe.Reader
+	scratch wsframe.Scratch
+	text    []byte // the last message read
+}
+
+// newConn expects whole messages only (B10).
+func newConn(c net.Conn) *conn {
+	return &conn{Conn: c, in: bufio.NewReaderSize(c, readBytes), frames: wsframe.Reader{Client: true, Whole: true, Limit: maxMessage}}
 }
 
 // dial opens an aepws session without heartbeats.
@@ -39,7 +45,7 @@ func dial(addr string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &conn{Conn: c, in: bufio.NewReaderSize(c, readBytes)}
+	k := newConn(c)
 	if err := k.open(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -50,7 +56,7 @@ func (k *conn) open() error {
 	if err := k.SetDeadline(time.Now().Add(ioTimeout)); err != nil {
 		return err
 	}
-	if _, err := k.Write(append(bytes.Clone(aepwsSurface.request), message(aepwsSurface.hello)...)); err != nil {
+	if _, err := k.Write(load.AppendMessage(bytes.Clone(aepwsSurface.request), quiet)); err != nil {
 		return err
 	}
 	res, err := http.ReadResponse(k.in, nil)
@@ -75,70 +81,37 @@ func (k *conn) expect(want string) error {
 // next reads a message, with a timeout. The text is borrowed until the next
 // call.
 func (k *conn) next() ([]byte, error) {
-	if k.in.Buffered() == 0 { // the next read may block
-		if err := k.SetReadDeadline(time.Now().Add(ioTimeout)); err != nil {
-			return nil, err
-		}
-	}
 	for {
-		op, err := k.frame()
-		switch {
-		case err != nil:
-			return nil, err
-		case op == wsframe.OpText:
-			return k.text, nil
-		case op == wsframe.OpPing:
-			if _, err := k.Write(wsframe.AppendMasked(nil, wsframe.OpPong, true, [4]byte{}, k.text)); err != nil {
+		if k.in.Buffered() == 0 {
+			_ = k.SetReadDeadline(time.Now().Add(ioTimeout)) // on a closed connection, Peek fails too
+			if _, err := k.in.Peek(1); err != nil {
 				return nil, err
 			}
-		case op == wsframe.OpPong:
-		default:
-			return nil, fmt.Errorf("%w: a frame of opcode %d: %.200q", errAnswer, op, k.text)
+		}
+		buffered, _ := k.in.Peek(k.in.Buffered())
+		n, m, err := k.frames.Feed(buffered, &k.scratch)
+		_, _ = k.in.Discard(n)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("%w: %w", errAnswer, err)
+		case m.Op == wsframe.OpText:
+			k.text = m.Payload
+			return k.text, nil
+		case m.Op == wsframe.OpPing:
+			if _, err := k.Write(wsframe.AppendMasked(nil, wsframe.OpPong, true, [4]byte{}, m.Payload)); err != nil {
+				return nil, err
+			}
+		case m.Complete() && m.Op != wsframe.OpPong:
+			return nil, fmt.Errorf("%w: a frame of opcode %d: %.200q", errAnswer, m.Op, m.Payload)
 		}
 	}
-}
-
-// frame reads a frame. The relay sends whole messages only, and masks nothing
-// (B10 of the contract).
-func (k *conn) frame() (wsframe.Op, error) {
-	var head [8]byte
-	if _, err := io.ReadFull(k.in, head[:2]); err != nil {
-		return 0, err
-	}
-	const final, rest = 0x80, 0xf0
-	if head[0]&rest != final {
-		return 0, fmt.Errorf("%w: a frame that begins with %#x", errAnswer, head[:2])
-	}
-	op, n := wsframe.Op(head[0]&^rest), uint64(head[1])
-	extended := 0
-	switch n {
-	case 126:
-		extended = 2
-	case 127:
-		extended = 8
-	}
-	if extended > 0 {
-		if _, err := io.ReadFull(k.in, head[8-extended:]); err != nil {
-			return 0, err
-		}
-		clear(head[:8-extended])
-		n = binary.BigEndian.Uint64(head[:])
-	}
-	if n > maxMessage || (extended == 0 && n > 127) {
-		return 0, fmt.Errorf("%w: a frame of %d bytes", errAnswer, n)
-	}
-	if uint64(cap(k.text)) < n {
-		k.text = make([]byte, n)
-	}
-	k.text = k.text[:n]
-	_, err := io.ReadFull(k.in, k.text)
-	return op, err
 }
 
 // member returns a string member of a message. It assumes the relay's own
 // encoding, without white space or escapes.
 func member(text []byte, name string) []byte {
-	return until(text, `"`+name+`":"`, '"')
+	_, after, _ := bytes.Cut(text, []byte(`"`+name+`":"`))
+	return after[:max(bytes.IndexByte(after, '"'), 0)]
 }
 
 // number returns a member that is a number, and -1 if there is none.
@@ -156,15 +129,6 @@ func number(text []byte, name string) int64 {
 		return -1
 	}
 	return n
-}
-
-func until(text []byte, head string, end byte) []byte {
-	_, after, found := bytes.Cut(text, []byte(head))
-	i := bytes.IndexByte(after, end)
-	if !found || i < 0 {
-		return nil
-	}
-	return after[:i]
 }
 
 // acknowledged reads the acknowledgement of an event, and returns its number in

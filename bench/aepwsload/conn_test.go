@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/load"
 	codec "github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
@@ -23,7 +24,9 @@ func scripted(t *testing.T, sent string) (k *conn, far net.Conn) {
 	t.Helper()
 	near, far := net.Pipe()
 	t.Cleanup(func() { _, _ = near.Close(), far.Close() })
-	return &conn{Conn: near, in: bufio.NewReader(strings.NewReader(sent))}, far
+	k = newConn(near)
+	k.in.Reset(strings.NewReader(sent))
+	return k, far
 }
 
 // TestNext: messages of each form of length come whole (RFC 6455, section 5.2),
@@ -49,7 +52,7 @@ func TestNext(t *testing.T) {
 		"a fragment":     {"\x01\x01x", errAnswer},
 		"reserved bits":  {"\xc1\x01x", errAnswer},
 		"closed":         {string(wsframe.AppendClose(nil, wsframe.CloseGoingAway, "")), errAnswer},
-		"cut":            {"\x81\x05abc", io.ErrUnexpectedEOF},
+		"cut":            {"\x81\x05abc", io.EOF},
 		"the end":        {"", io.EOF},
 	} {
 		k, _ := scripted(t, c.sent)
@@ -104,8 +107,8 @@ func TestDial(t *testing.T) {
 			if _, err := http.ReadRequest(in); err != nil {
 				return
 			}
-			hello := make([]byte, len(message(quiet)))
-			if _, err := io.ReadFull(in, hello); err == nil && bytes.Equal(hello, message(quiet)) {
+			hello := make([]byte, len(load.Messages(quiet)))
+			if _, err := io.ReadFull(in, hello); err == nil && bytes.Equal(hello, load.Messages(quiet)) {
 				_, _ = io.WriteString(far, c.answer)
 			}
 		}()
@@ -188,7 +191,7 @@ func TestReceive(t *testing.T) {
 		"an end":          {ack(a, a+":4"), io.EOF},
 	} {
 		k, _ := scripted(t, c.sent)
-		p := publisher{conn: k, sent: 2, keepsNumbers: true}
+		p := publisher{conn: k, sent: 2}
 		var err error
 		for err == nil && p.acked < p.sent {
 			_, err = p.receive()

@@ -1,20 +1,20 @@
-// Package aepwsload benchmarks the aepws surface. It measures the cost of a
-// delivery compared with the same relay's aep surface, acknowledged events per
-// second with and without group commit, the cost of heartbeats, and the speed
-// of a long replay and its effect on live subscribers.
+// Package aepwsload has the benchmarks of the aepws surface.
 //
-// The relay runs in a separate process and is measured by its CPU clock.
-// Compared variants alternate within one run, and each figure is the median
-// over the rounds. Only the comparison of commit sizes uses an in-process
-// store.
+// [Benchmark] measures the cost of a delivery beside the aep surface's,
+// acknowledged events per second with and without group commit, the cost of
+// heartbeats, and the speed of a long replay and its effect on live subscribers.
+// [Ahead] publishes faster than the disk.
 //
-// Thread rule: Run uses goroutines of its own and returns when these have ended.
-// The types belong to one goroutine.
+// Package load holds the many subscribers. Publishers that check their
+// acknowledgements, and the reader of a replay, have a connection each.
+//
+// Thread rule: a load's goroutines end before it returns. The types belong to
+// one goroutine.
 //
 // Invariants:
 //
 //   - AEPWSLOAD-1: each subscriber gets what it must get, in order and once, or
-//     the run fails. No figure comes from a run that lost an event.
+//     the run fails. No figure comes from a step that lost an event.
 //   - AEPWSLOAD-2: the numbers of acknowledged events rise on each connection,
 //     and those of all connections together are dense, or the run fails.
 //   - AEPWSLOAD-3: the event sizes on the two surfaces differ by at most 1.5

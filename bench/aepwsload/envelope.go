@@ -1,12 +1,12 @@
 package aepwsload
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
 const (
@@ -51,7 +51,7 @@ func newTemplate(format string, size int) template {
 func (s *template) append(dst []byte, event, key int) []byte {
 	// A zero mask leaves the text unchanged, so the digits can be written in
 	// place.
-	dst = wsframe.AppendMasked(dst, wsframe.OpText, true, [4]byte{}, s.text)
+	dst = load.AppendMessage(dst, s.text)
 	t := dst[len(dst)-len(s.text):]
 	digits(t[s.id:s.id+idDigits], event)
 	digits(t[s.key:s.key+keyDigits], key)
@@ -68,14 +68,6 @@ func digits(p []byte, v int) {
 		v /= 10
 	}
 }
-
-// message returns a client's text message.
-func message(text string) []byte {
-	return wsframe.AppendMasked(nil, wsframe.OpText, true, [4]byte{}, []byte(text))
-}
-
-const handshake = "GET %s HTTP/1.1\r\nHost: 127.0.0.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
-	"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n%s\r\n"
 
 // surface describes how a client talks to aep or aepws. Immutable.
 type surface struct {
@@ -98,7 +90,7 @@ const quiet = `{"type":"session.opened","payload":{"version":"0.1","capabilities
 // aepwsSurface is the surface under test.
 var aepwsSurface = surface{
 	name:    "aepws",
-	request: fmt.Appendf(nil, handshake, "/aep", "Sec-WebSocket-Protocol: aep-0.1\r\n"),
+	request: bytes.Replace(load.Upgrade("/aep", ""), []byte("\r\n"), []byte("\r\nSec-WebSocket-Protocol: aep-0.1\r\n"), 1),
 	hello:   quiet, emitter: quiet, opened: `"session.ready"`,
 	subscribe: func(own bool, key int) string {
 		filter := `"types":["*"]`
@@ -113,10 +105,10 @@ var aepwsSurface = surface{
 		`"delivery":{"mode":"best_effort"}}`, eventBytes-deliveryBytes),
 }
 
-// aepSurface is the baseline, served by the same relay.
+// aepSurface is the baseline.
 var aepSurface = surface{
 	name:    "AEP",
-	request: fmt.Appendf(nil, handshake, "/socket", ""),
+	request: load.Upgrade("/socket", ""),
 	hello:   `{"type":"hello","versions":["0.1"],"role":"consumer"}`,
 	emitter: `{"type":"hello","versions":["0.1"],"role":"emitter"}`, opened: `"hello"`,
 	subscribe: func(own bool, key int) string {
@@ -140,14 +132,14 @@ func requested(filter string) string {
 func (f *surface) class(n int, own bool, key int) load.Class {
 	return load.Class{
 		Name: f.name, Count: n, Kind: load.WebSocket, Request: f.request,
-		After: append(message(f.hello), message(f.subscribe(own, key))...), Ready: f.subscribed,
+		After: load.Messages(f.hello, f.subscribe(own, key)), Ready: f.subscribed,
 	}
 }
 
 // publisher returns a publisher that takes each event's key from keyOf.
 func (f *surface) publisher(keyOf func(event int) int) load.Publisher {
 	return load.Publisher{
-		Request: f.request, After: message(f.emitter), Ready: f.opened,
+		Request: f.request, After: load.Messages(f.emitter), Ready: f.opened,
 		Encode: func(dst []byte, event int) []byte { return f.event.append(dst, event, keyOf(event)) },
 	}
 }

@@ -2,12 +2,13 @@ package aepwsload
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // Fan sets the number of subscribers and the load of one round.
@@ -32,169 +33,121 @@ const (
 	warmup = 4
 )
 
-// cost is what one surface's deliveries cost, in microseconds of CPU.
-type cost struct {
-	single, burst float64 // per delivery, unfiltered
-	shared        float64 // per delivery, with shared targets
-	own           float64 // per delivery, with one target per subscriber
-	ingest        float64 // per event without subscribers
-	bytes         float64 // bytes read per delivery
+var deliverySize = results.Measure{Name: "size of a delivery", Unit: results.Bytes}
+
+// step is one way to publish to some subscribers.
+type step struct {
+	name          string
+	events, batch int
+	// keyOf selects an event's subscribers, or returns nobody. If it is nil, all get all events.
+	keyOf func(event int) int
+	// perEvent counts the cost by events, because few of them are delivered.
+	perEvent bool
 }
 
-// fanOut measures both surfaces of one relay, alternating which goes first.
-func (s *suite) fanOut(ctx context.Context, f Fan) error {
-	surfaces := [2]*surface{&aepwsSurface, &aepSurface}
-	var all [2][]cost
-	err := s.p.with(func(r *relay) error {
-		var next [2]int // next event number on each surface
-		for round := range f.Rounds {
-			for turn := range surfaces {
-				i := (turn + round) % len(surfaces)
-				c, err := r.fanCost(ctx, surfaces[i], f, &next[i])
-				if err != nil {
-					return fmt.Errorf("%s: %w", surfaces[i].name, err)
-				}
-				all[i] = append(all[i], c)
-				s.Logf("%d sessions, round %d, %s: CPU per delivery: one in flight %.3f us, bursts %.3f us, shared target %.3f us, own target %.2f us, event without subscribers %.2f us; %.0f bytes",
-					f.Sessions, round+1, surfaces[i].name, c.single, c.burst, c.shared, c.own, c.ingest, c.bytes)
+// fan is a Fan on one surface.
+type fan struct {
+	Fan
+	t       *runner.Trial
+	relay   relay
+	surface *surface
+	next    int // the next event's number
+}
+
+// load gives each surface a relay of its own, with the same settings.
+func (f Fan) load() runner.Load {
+	return runner.Load{
+		Name: fmt.Sprint(f.Sessions, " sessions"), Rounds: f.Rounds, Keep: runner.Always,
+		Servers: []server.Spec{sluice().Named(aepwsSurface.name), sluice().Named(aepSurface.name)},
+		Open: func(_ context.Context, t *runner.Trial) (runner.Play, error) {
+			own := &fan{Fan: f, t: t, relay: relayOf(t), surface: &aepwsSurface}
+			if t.Spec.Name == aepSurface.name {
+				own.surface = &aepSurface
 			}
-			if a, b := all[0][round].bytes, all[1][round].bytes; math.Abs(a/b-1) > sizeTolerance {
-				return fmt.Errorf("%w: a delivery has %.1f bytes, but %.1f on the other surface", errWrong, a, b)
-			}
+			return own.play, nil
+		},
+	}
+}
+
+func (f *fan) play(ctx context.Context) error {
+	single := step{name: "to all, 1 in flight", events: f.Singles, batch: 1}
+	bursts := func(to string, n int, keyOf func(int) int) step {
+		return step{name: fmt.Sprintf("to %s, %d in flight", to, burstEvents), events: n * burstEvents, batch: burstEvents, keyOf: keyOf}
+	}
+	// Only the last event of a burst has a subscriber. Its arrival shows that the
+	// earlier ones were processed.
+	unheard := bursts("nobody", f.Own, func(event int) int {
+		if event%burstEvents == burstEvents-1 {
+			return event % f.Sessions
 		}
-		return nil
+		return nobody
 	})
-	if err == nil {
-		s.reportFan(f, all[0], all[1])
-	}
-	return err
-}
-
-// fanCost measures one round of one surface. It closes its connections because
-// the process lacks the descriptors for both surfaces at once.
-func (r *relay) fanCost(ctx context.Context, f *surface, o Fan, next *int) (c cost, err error) {
-	same := func(client *load.Client) error {
-		single, err := r.burst(ctx, client, f, next, o.Singles, 1, nil)
-		if err != nil {
-			return err
-		}
-		burst, err := r.burst(ctx, client, f, next, o.Bursts*burstEvents, burstEvents, nil)
-		if err != nil {
-			return err
-		}
-		c.single, c.burst = single.perDelivery(), burst.perDelivery()
-		c.bytes = float64(single.Bytes) / float64(single.Deliveries)
-		return nil
-	}
-	if err := r.connected(ctx, f, []load.Class{f.class(o.Sessions, false, 0)}, same); err != nil {
-		return c, err
-	}
-	// One class per target.
-	classes := func(n int) (all []load.Class) {
-		for i := range n {
-			all = append(all, f.class(o.Sessions/n, true, i))
-		}
-		return all
-	}
-	shared := func(client *load.Client) error {
-		got, err := r.burst(ctx, client, f, next, o.Shared*burstEvents, burstEvents, func(event int) int { return event % targets })
-		if err == nil {
-			c.shared = got.perDelivery()
-		}
+	unheard.perEvent = true
+	if err := f.measure(ctx, 1, single, bursts("all", f.Bursts, nil)); err != nil {
 		return err
 	}
-	if err := r.connected(ctx, f, classes(targets), shared); err != nil {
-		return c, err
+	shared := bursts(fmt.Sprintf("one of %d targets", targets), f.Shared, func(event int) int { return event % targets })
+	if err := f.measure(ctx, targets, shared); err != nil {
+		return err
 	}
-	apart := func(client *load.Client) error {
-		own, err := r.burst(ctx, client, f, next, o.Own*burstEvents, burstEvents, func(event int) int { return event % o.Sessions })
-		if err != nil {
-			return err
-		}
-		// Only the last event of a burst has a subscriber. Its arrival shows that the
-		// earlier ones were processed.
-		ingest, err := r.burst(ctx, client, f, next, o.Own*burstEvents, burstEvents, func(event int) int {
-			if event%burstEvents == burstEvents-1 {
-				return event % o.Sessions
-			}
-			return nobody
-		})
-		if err != nil {
-			return err
-		}
-		c.own, c.ingest = own.perDelivery(), ingest.perEvent()
-		return nil
+	if err := f.measure(ctx, f.Sessions, bursts("one session", f.Own, func(event int) int { return event % f.Sessions }), unheard); err != nil {
+		return err
 	}
-	return c, r.connected(ctx, f, classes(o.Sessions), apart)
+	size := func(s *surface) float64 {
+		return f.t.Results().Series(results.Key{Load: f.nameOf(single), Server: s.name}, deliverySize)[f.t.Round]
+	}
+	if a, b := size(&aepwsSurface), size(&aepSurface); a > 0 && b > 0 && math.Abs(a/b-1) > sizeTolerance {
+		return fmt.Errorf("%w: a delivery has %.1f bytes, but %.1f on the other surface", errWrong, a, b)
+	}
+	return nil
 }
 
-// connected calls measure with subscribers of a surface, and closes them.
-func (r *relay) connected(ctx context.Context, f *surface, classes []load.Class, measure func(*load.Client) error) error {
-	client, err := load.New(load.Options{Addr: r.Addr, Timeout: ioTimeout})
+func (f *fan) nameOf(s step) string { return fmt.Sprintf("%d sessions, %s", f.Sessions, s.name) }
+
+// measure connects subscribers with that many keys, and plays the steps. It closes
+// them, because the process lacks the descriptors for both surfaces at once.
+func (f *fan) measure(ctx context.Context, keys int, steps ...step) error {
+	var classes []load.Class
+	for key := range keys {
+		classes = append(classes, f.surface.class(f.Sessions/keys, keys > 1, key))
+	}
+	client, err := f.relay.connect(ctx, classes...)
 	if err != nil {
 		return err
 	}
-	_, err = client.Connect(ctx, classes)
-	if err == nil {
-		err = r.awaitIdle(ctx)
-	}
-	if err == nil {
-		err = measure(client)
+	for _, s := range steps {
+		if err == nil {
+			err = f.t.Measure(f.nameOf(s), func() ([]results.Value, error) { return f.publish(ctx, client, s) })
+		}
 	}
 	client.Close()
-	return errors.Join(err, r.awaitIdle(ctx))
+	if err != nil {
+		return err
+	}
+	return f.relay.awaitIdle(ctx)
 }
 
-// burst publishes events in batches, each after the previous one has arrived.
-// keyOf selects each event's subscribers, or returns nobody. If it is nil, all
-// subscribers get all events.
-func (r *relay) burst(ctx context.Context, client *load.Client, f *surface, next *int, events, batch int, keyOf func(int) int) (run, error) {
-	warm := max(events/warmup/batch, 1) * batch
-	l := load.Load{First: *next, Events: warm + events, Warmup: warm, Window: batch, Batch: batch, Timeout: 10 * ioTimeout}
-	*next += l.Events
-	if keyOf == nil {
-		keyOf = func(int) int { return 0 }
-	} else {
-		var one [1]int
+// publish sends a step's events in batches, each after the previous one has arrived.
+func (f *fan) publish(ctx context.Context, client *load.Client, s step) ([]results.Value, error) {
+	warm := max(s.events/warmup/s.batch, 1) * s.batch
+	l := load.Load{
+		Publisher: f.surface.publisher(func(int) int { return 0 }),
+		First:     f.next, Events: warm + s.events, Warmup: warm, Window: s.batch, Batch: s.batch, Timeout: 10 * ioTimeout,
+	}
+	f.next += l.Events
+	if s.keyOf != nil {
+		l.Publisher = f.surface.publisher(s.keyOf)
 		l.Owners = func(event int) []int {
-			if one[0] = keyOf(event); one[0] == nobody {
-				return nil
+			if key := s.keyOf(event); key != nobody {
+				return []int{key}
 			}
-			return one[:]
+			return nil
 		}
 	}
-	l.Publisher = f.publisher(keyOf)
-	return r.drive(ctx, client, l)
-}
-
-func (s *suite) reportFan(f Fan, b, n []cost) {
-	of := func(all []cost, value func(*cost) float64) (values []float64) {
-		for i := range all {
-			values = append(values, value(&all[i]))
-		}
-		return values
+	o, err := f.relay.drive(ctx, client, l)
+	if s.perEvent {
+		return []results.Value{results.CPUPerEvent.Of(float64(o.cpu) / float64(o.Events))}, err
 	}
-	name := fmt.Sprintf("%d sessions, events of %.0f bytes, %d rounds", f.Sessions, harness.Median(of(b, func(c *cost) float64 { return c.bytes })), f.Rounds)
-	for _, m := range []struct {
-		name  string
-		value func(*cost) float64
-	}{
-		{"`types:[\"*\"]`, one event in flight: CPU per delivery", func(c *cost) float64 { return c.single }},
-		{fmt.Sprintf("`types:[\"*\"]`, %d in flight: CPU per delivery", burstEvents), func(c *cost) float64 { return c.burst }},
-		{fmt.Sprintf("one of %d targets, %d in flight: CPU per delivery", targets, burstEvents), func(c *cost) float64 { return c.shared }},
-		{fmt.Sprintf("one target per session, %d in flight: CPU of an event and its one delivery", burstEvents), func(c *cost) float64 { return c.own }},
-		{"CPU per event without subscribers, including the commit", func(c *cost) float64 { return c.ingest }},
-	} {
-		mine, others := of(b, m.value), of(n, m.value)
-		s.Add(name, m.name+", aepws; AEP", "%.3f us; %.3f us", harness.Median(mine), harness.Median(others))
-		s.Add(name, "per-round ratio", "%s", harness.Spread(ratios(mine, others)))
-	}
-}
-
-// ratios divides what was measured in the same round.
-func ratios(a, b []float64) (all []float64) {
-	for i := range a {
-		all = append(all, a[i]/b[i])
-	}
-	return all
+	n := float64(o.Deliveries)
+	return []results.Value{results.CPUPerDelivery.Of(float64(o.cpu) / n), deliverySize.Of(float64(o.Bytes) / n)}, err
 }

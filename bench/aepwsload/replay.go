@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // Replay sets the size of a replay and the live traffic that runs alongside it.
@@ -24,187 +27,148 @@ const (
 	fillWindow = 256
 )
 
-// latencies holds the live subscribers' latency under one background load, in
-// milliseconds, one value per round.
-type latencies struct{ p50, p99 []float64 }
-
-func (l *latencies) take(o *run) {
-	l.p50 = append(l.p50, milli(o.Latency.Quantile(0.5)))
-	l.p99 = append(l.p99, milli(o.Latency.Quantile(0.99)))
-}
-
-// Background loads: none, replays on the same relay, and replays on another
-// relay that shares only the machine.
+// What runs beside the live subscribers. Another relay shares only the machine.
 const (
-	besideNobody = iota
-	besideReplays
-	besideAnother
-	neighbours
+	besideNobody  = "no replays"
+	besideReplays = "replays on this relay"
+	besideAnother = "replays elsewhere"
 )
 
-// replays measures replays alone, and what they do to live subscribers.
-func (s *suite) replays(ctx context.Context) error {
-	o := s.o.Replay
-	var alone, beside, cpu []float64
-	var live [neighbours]latencies
-	err := s.p.withTwo(func(r, another *relay) error {
-		if err := errors.Join(r.fill(o.Events), another.fill(o.Events)); err != nil {
-			return err
-		}
-		client, err := r.liveClient(ctx, o)
-		if err != nil {
-			return err
-		}
-		defer client.Close()
-		next := 0
-		for round := range s.o.Rounds {
-			rate, micros, err := r.replayCost(ctx, o.Events)
-			if err != nil {
-				return err
-			}
-			alone, cpu = append(alone, rate), append(cpu, micros)
-			for turn := range neighbours {
-				by := (turn + round) % neighbours
-				var out run
-				look := func() (err error) {
-					out, err = r.live(ctx, client, o, &next)
-					return err
-				}
-				var rates []float64
-				switch by {
-				case besideNobody:
-					err = look()
-				case besideReplays:
-					rates, err = r.replayDuring(o.Events, look)
-				case besideAnother:
-					_, err = another.replayDuring(o.Events, look)
-				}
-				if err != nil {
-					return err
-				}
-				live[by].take(&out)
-				beside = append(beside, rates...)
-			}
-			s.Logf("replay, round %d: %.0f events/s; live p50, p99: %.2f, %.2f ms; beside replays %.2f, %.2f ms; beside another's %.2f, %.2f ms", round+1, rate,
-				live[0].p50[round], live[0].p99[round], live[1].p50[round], live[1].p99[round], live[2].p50[round], live[2].p99[round])
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	name := fmt.Sprintf("replay of %d events of %d bytes to one subscriber", o.Events, eventBytes)
-	s.Add(name, "events/s; relay CPU per event", "%.0f; %.2f us", harness.Median(alone), harness.Median(cpu))
-	s.Add(name, "events/s of back-to-back replays during live traffic", "%.0f", harness.Median(beside))
-	name = fmt.Sprintf("%d live subscribers, %.0f events/s", o.Live, o.Rate)
-	for by, what := range [neighbours]string{"alone", "beside replays", "beside replays of another relay"} {
-		s.Add(name, "latency including the commit, "+what+": p50, p99", "%.2f ms, %.2f ms", harness.Median(live[by].p50), harness.Median(live[by].p99))
-	}
-	s.Add(name, "latency ratio, replays on this relay to replays on another: p50", "%s", harness.Spread(ratios(live[besideReplays].p50, live[besideAnother].p50)))
-	s.Add(name, "the same: p99", "%s", harness.Spread(ratios(live[besideReplays].p99, live[besideAnother].p99)))
-	return nil
+var neighbours = [...]string{besideNobody, besideReplays, besideAnother}
+
+// replays is a Replay on one relay.
+type replays struct {
+	Replay
+	t          *runner.Trial
+	own, other relay
+	client     *load.Client
+	next       int // the next live event's number
 }
 
-// liveClient connects the live subscribers.
-func (r *relay) liveClient(ctx context.Context, o Replay) (*load.Client, error) {
-	client, err := load.New(load.Options{Addr: r.Addr, Timeout: ioTimeout})
+// load measures replays alone, and what they do to live subscribers.
+func (o Replay) load() runner.Load {
+	return runner.Load{Name: "replay", Servers: []server.Spec{sluice()}, Keep: runner.Always, Open: o.open}
+}
+
+func (o Replay) open(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+	other, err := t.Server.StartBeside(ctx, t.Spec, false)
 	if err != nil {
+		return nil, err
+	}
+	t.Defer(other.CheckLog)
+	r := &replays{Replay: o, t: t, own: relayOf(t), other: relay{other}}
+	if err := errors.Join(r.own.fill(o.Events), r.other.fill(o.Events)); err != nil {
 		return nil, err
 	}
 	class := aepwsSurface.class(o.Live, false, 0)
-	class.After = append(message(quiet), message(requested(`"types":["message.*"]`))...)
-	if _, err := client.Connect(ctx, []load.Class{class}); err != nil {
-		client.Close()
+	class.After = load.Messages(quiet, requested(`"types":["message.*"]`))
+	r.client, err = r.own.connect(ctx, class)
+	if err != nil {
 		return nil, err
 	}
-	return client, nil
+	t.Close(r.client.Close)
+	return r.play, nil
 }
 
-// replayCost returns the speed of one replay on an idle relay, and the CPU time
-// per event in microseconds.
-func (r *relay) replayCost(ctx context.Context, events int) (perSecond, micros float64, err error) {
-	if err := r.awaitIdle(ctx); err != nil {
-		return 0, 0, err
-	}
-	used, err := harness.CPUDuring(r.PID(), func() (err error) {
-		perSecond, err = r.replay(events)
-		return err
-	})
-	return perSecond, used.Seconds() * 1e6 / float64(events), err
-}
-
-// fill publishes the events to replay, in order.
-func (r *relay) fill(n int) error {
-	p, err := newPublisher(r.Addr, bulkType, 0, 0, false)
-	if err != nil {
+func (r *replays) play(ctx context.Context) error {
+	if err := r.own.awaitIdle(ctx); err != nil {
 		return err
 	}
-	defer func() { _ = p.Close() }()
-	for p.acked < n {
-		if err := p.publish(min(fillWindow, n-p.acked), once()); err != nil {
+	err := r.t.Measure(fmt.Sprintf("replay of %d events", r.Events), func() ([]results.Value, error) {
+		var took time.Duration
+		cpu, err := r.own.CPUDuring(func() (err error) {
+			took, err = r.own.replay(r.Events)
 			return err
+		})
+		return throughput(r.Events, took, cpu), err
+	})
+	for turn := 0; turn < len(neighbours) && err == nil; turn++ {
+		beside := neighbours[(turn+r.t.Round-1)%len(neighbours)]
+		var rates []float64
+		err = r.t.Measure(beside, func() (values []results.Value, err error) {
+			stop := func() ([]float64, error) { return nil, nil }
+			switch beside {
+			case besideReplays:
+				stop = r.own.keepReplaying(r.Events)
+			case besideAnother:
+				stop = r.other.keepReplaying(r.Events)
+			}
+			values, failed := r.live(ctx)
+			rates, err = stop()
+			return values, errors.Join(failed, err)
+		})
+		if err == nil && beside == besideReplays {
+			r.t.Record("replay of the same during live traffic", results.EventsPerSecond.Of(results.Median(rates)))
 		}
 	}
-	return nil
+	return err
 }
 
-// once returns a function that is true the first time.
-func once() func() bool {
-	called := false
-	return func() bool {
-		before := called
-		called = true
-		return !before
-	}
-}
-
-// live publishes at a rate for a time and returns what the live subscribers saw.
-func (r *relay) live(ctx context.Context, client *load.Client, o Replay, next *int) (run, error) {
-	events := int(o.Rate * o.Length.Seconds())
+// live publishes at a rate for a time and returns the live subscribers' latency.
+func (r *replays) live(ctx context.Context) ([]results.Value, error) {
+	events := int(r.Rate * r.Length.Seconds())
 	warm := events / 10
 	l := load.Load{
 		Publisher: aepwsSurface.publisher(func(int) int { return 0 }),
-		First:     *next, Events: warm + events, Warmup: warm, Rate: o.Rate, Timeout: o.Length + ioTimeout,
+		First:     r.next, Events: warm + events, Warmup: warm, Rate: r.Rate, Timeout: r.Length + ioTimeout,
 	}
-	*next += l.Events
-	return r.drive(ctx, client, l)
+	r.next += l.Events
+	o, err := r.own.drive(ctx, r.client, l)
+	if err != nil {
+		return nil, err
+	}
+	return []results.Value{results.P50.Time(o.Latency.Quantile(0.5)), results.P99.Time(o.Latency.Quantile(0.99))}, nil
 }
 
-// replayDuring runs replays back to back until f returns.
-func (r *relay) replayDuring(events int, f func() error) (rates []float64, err error) {
-	stop, done := make(chan struct{}), make(chan error, 1)
+// fill publishes the events to replay, in order.
+func (r relay) fill(n int) error {
+	p, err := newPublisher(r.Addr, bulkType, 0)
+	if err != nil {
+		return err
+	}
+	for p.acked < n && err == nil {
+		if p.acked == p.sent {
+			err = p.send(min(fillWindow, n-p.sent))
+		} else {
+			_, err = p.receive()
+		}
+	}
+	return errors.Join(err, p.Close())
+}
+
+// keepReplaying runs replays back to back until stop, which returns their events per second.
+func (r relay) keepReplaying(events int) (stop func() ([]float64, error)) {
+	var rates []float64
+	var stopped atomic.Bool
+	done := make(chan error, 1)
 	go func() {
 		for {
-			rate, err := r.replay(events)
-			if err != nil {
+			took, err := r.replay(events)
+			rates = append(rates, float64(events)/took.Seconds())
+			if err != nil || stopped.Load() {
 				done <- err
 				return
 			}
-			rates = append(rates, rate)
-			select {
-			case <-stop:
-				done <- nil
-				return
-			default:
-			}
 		}
 	}()
-	err = f()
-	close(stop)
-	return rates, errors.Join(<-done, err)
+	return func() ([]float64, error) {
+		stopped.Store(true)
+		err := <-done
+		return rates, err
+	}
 }
 
-// replay reads the whole log and returns events per second. Each event must
+// replay reads the whole log and returns how long that took. Each event must
 // arrive once, in order, with a rising number, and the relay's count must match
 // (B51, B52).
-func (r *relay) replay(events int) (perSecond float64, err error) {
+func (r relay) replay(events int) (time.Duration, error) {
 	k, err := dial(r.Addr)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = k.Close() }()
 	began := time.Now()
-	if _, err := k.Write(message(requested(`"types":["bulk.*"],"from_cursor":"none:0","delivery_mode":"best_effort"`))); err != nil {
+	if _, err := k.Write(load.Messages(requested(`"types":["bulk.*"],"from_cursor":"none:0","delivery_mode":"best_effort"`))); err != nil {
 		return 0, err
 	}
 	if err := k.expect(aepwsSurface.subscribed); err != nil {
@@ -227,15 +191,12 @@ func (r *relay) replay(events int) (perSecond float64, err error) {
 		}
 		last = seq
 	}
-	took := time.Since(began).Seconds()
+	took := time.Since(began)
 	if err := k.expect(`"event.replayed"`); err != nil {
 		return 0, err
 	}
 	if n := number(k.text, "events_replayed"); n != int64(events) {
 		return 0, fmt.Errorf("%w: the relay reports %d of %d events replayed", errWrong, n, events)
 	}
-	return float64(events) / took, nil
+	return took, nil
 }
-
-// milli converts a duration to milliseconds.
-func milli(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

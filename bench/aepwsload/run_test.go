@@ -1,14 +1,16 @@
 package aepwsload
 
 import (
-	"bytes"
+	"errors"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
@@ -17,8 +19,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// program runs this test binary as the relay.
-var program = Program{Relay: testrelay.Spawn}
+// measure runs a benchmark with this test binary as the relay.
+func measure(t *testing.T, b runner.Benchmark, env ...string) (*results.Run, error) {
+	return runner.Run(t.Context(), b, runner.Options{Options: server.Options{Relay: os.Args[0], Env: append(env, testrelay.Environ())}})
+}
 
 // small is a run whose figures do not count. Its times are such that something
 // happens in them on a slow machine, too.
@@ -33,21 +37,28 @@ var small = Options{
 // What the subscribers get is checked by the loads themselves (AEPWSLOAD-1 to
 // AEPWSLOAD-3; hard case 31 of the contract).
 func TestRun(t *testing.T) {
-	var out, progress bytes.Buffer
-	if err := Run(t.Context(), program, small, &out, &progress); err != nil {
-		t.Fatalf("%v\n%s", err, &progress)
+	run, err := measure(t, Benchmark(small))
+	if err != nil {
+		t.Fatal(err)
 	}
-	_, table, _ := strings.Cut(out.String(), "Value |")
-	if rows, want := strings.Count(table, "\n| "), 10+4+7+3; rows != want {
-		t.Errorf("%d rows, want %d", rows, want)
+	page, samples := run.Markdown(), run.Benchmarks[0].Samples
+	if want := small.Rounds*(10+3+5) + 2; len(samples) != want {
+		t.Errorf("%d samples, want %d", len(samples), want)
 	}
-	for _, wrong := range []string{"NaN", "Inf", "not measured", "| 0.000 us", "| 0;", "| 0 |"} {
-		if strings.Contains(table, wrong) {
-			t.Errorf("a figure is %q", wrong)
+	for _, s := range samples {
+		// The cost of a heartbeat is a difference, which noise can make negative.
+		missing := slices.ContainsFunc(s.Values, func(v results.Value) bool { return v.Value <= 0 && v.Measure != cpuPerBeat })
+		if missing || len(s.Values) == 0 || !strings.Contains(page, "| "+s.Load+" |") {
+			t.Errorf("%+v lacks a figure, or a row in\n%s", s, page)
 		}
 	}
-	if t.Failed() {
-		t.Log(out.String())
+}
+
+// Covers R730, R732.
+func TestPublisherThatRunsAheadAndHalfClosesGetsEveryAnswer(t *testing.T) {
+	run, err := measure(t, Ahead(2000))
+	if err != nil || !strings.Contains(run.Markdown(), "| 2000 events") {
+		t.Fatalf("%+v, %v", run, err)
 	}
 }
 
@@ -55,27 +66,18 @@ func TestRun(t *testing.T) {
 // not a figure.
 func TestRunFails(t *testing.T) {
 	for want, c := range map[string]struct {
-		env string
-		run func(*suite) error
+		env  string
+		load runner.Load
 	}{
-		"503":             {"AEPWS_MAX_CONNECTIONS=1", func(s *suite) error { return s.fanOut(t.Context(), small.Fans[0]) }},
-		"unauthorized":    {"AEPWS_TOKEN=secret", func(s *suite) error { return s.floods(t.Context()) }},
-		"is not complete": {"AEPWS_RETENTION_EVENTS=100", func(s *suite) error { return s.replays(t.Context()) }},
-		"404":             {"SLUICE_SURFACES=aep", func(s *suite) error { return s.beats(t.Context()) }},
+		"503":             {"AEPWS_MAX_CONNECTIONS=1", small.Fans[0].load()},
+		"unauthorized":    {"AEPWS_TOKEN=secret", small.Flood.relayLoad()},
+		"is not complete": {"AEPWS_RETENTION_EVENTS=100", small.Replay.load()},
+		"404":             {"SLUICE_SURFACES=aep", small.Beats.load()},
 	} {
-		p := Program{Relay: func(env ...string) (*process.Relay, error) { return program.Relay(append(env, c.env)...) }}
-		var progress bytes.Buffer
-		if err := c.run(&suite{p: p, o: small, Sheet: harness.Sheet{Progress: &progress}}); err == nil || !strings.Contains(err.Error(), want) {
+		c.load.Servers = c.load.Servers[:1]
+		_, err := measure(t, runner.Benchmark{Loads: []runner.Load{c.load}}, c.env)
+		if !errors.Is(err, runner.ErrFailed) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", c.env, err, want)
 		}
-	}
-}
-
-// TestWithRounds: the options that it is asked of stay as they are.
-func TestWithRounds(t *testing.T) {
-	before := Standard.Fans[0].Rounds
-	o := Standard.WithRounds(before + 1)
-	if o.Rounds != before+1 || o.Fans[0].Rounds != before+1 || Standard.Fans[0].Rounds != before {
-		t.Errorf("%+v of %+v", o, Standard)
 	}
 }

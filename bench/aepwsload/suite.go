@@ -1,13 +1,11 @@
 package aepwsload
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"slices"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 // Options sets the size of each load.
@@ -19,7 +17,7 @@ type Options struct {
 	Replay Replay
 }
 
-// Standard is the full suite. Quick is a smoke test with meaningless figures.
+// Standard is the full benchmark. Quick is a smoke test with meaningless figures.
 var (
 	Standard = Options{
 		Rounds: 3, Fans: []Fan{{1000, 7, 60, 20, 100, 100}, {10_000, 5, 25, 5, 40, 100}},
@@ -35,36 +33,33 @@ var (
 	}
 )
 
-// WithRounds returns a copy of o that runs every load n times.
-func (o Options) WithRounds(n int) Options {
-	o.Rounds, o.Fans = n, slices.Clone(o.Fans)
-	for i := range o.Fans {
-		o.Fans[i].Rounds = n
-	}
-	return o
-}
-
-// suite is one run. Owned by one goroutine.
-type suite struct {
-	harness.Sheet
-	p Program
-	o Options
-}
-
-// Run runs the suite, writes a Markdown report to out and logs each step to
-// progress.
-func Run(ctx context.Context, p Program, o Options, out, progress io.Writer) error {
-	s := &suite{p: p, o: o, Sheet: harness.Sheet{Progress: progress}}
+// Benchmark measures the aepws surface.
+func Benchmark(o Options) runner.Benchmark {
+	b := runner.Benchmark{Rounds: o.Rounds, Layout: results.Layout{
+		Name: "aepws", Title: "The aep-0.1 binding",
+		Method: fmt.Sprintf("Events have about %d bytes. Client and relay share the machine, and CPU time is the relay's.", eventBytes),
+		Tables: []results.Table{{
+			Title: "Delivery", Note: "On aepws, each event is also committed to the disk.", Loads: []string{"* sessions, *"},
+			Ratios: []results.Measure{results.CPUPerDelivery, results.CPUPerEvent}, Against: results.Key{Server: aepSurface.name},
+		}, {
+			Title: "Acknowledged publishing", Loads: []string{"* publishers, *"},
+		}, {
+			Title: "The event log alone", Loads: []string{"* appends in flight"},
+			Ratios: []results.Measure{results.EventsPerSecond}, Against: results.Key{Server: ownCommits},
+		}, {
+			Title: "Replay to one subscriber", Loads: []string{"replay of *"},
+		}, {
+			Title: "Live subscribers during replays", Loads: neighbours[:],
+			Note:   fmt.Sprintf("%d subscribers get %.0f events a second. Latency includes the commit.", o.Replay.Live, o.Replay.Rate),
+			Ratios: []results.Measure{results.P50, results.P99}, Against: results.Key{Load: besideAnother},
+		}, {
+			Title: "Heartbeats", Loads: []string{"* idle sessions"},
+			Note: fmt.Sprintf("Each session has a ping, its pong and a `session.heartbeat` every %v.", o.Beats.Interval),
+		}},
+	}}
 	for _, f := range o.Fans {
-		if err := s.fanOut(ctx, f); err != nil {
-			return err
-		}
+		b.Loads = append(b.Loads, f.load())
 	}
-	for _, step := range []func(context.Context) error{s.floods, s.replays, s.beats} {
-		if err := step(ctx); err != nil {
-			return err
-		}
-	}
-	return s.WriteReport(out, "The aep-0.1 binding", fmt.Sprintf(
-		"Medians of %d rounds unless noted. Ratios are computed within each round; client and relay share the\nmachine.", o.Rounds))
+	b.Loads = append(b.Loads, o.Flood.relayLoad(), o.Flood.logLoad(), o.Replay.load(), o.Beats.load())
+	return b
 }

@@ -1,132 +1,140 @@
 package firehoseload
 
 import (
+	"bufio"
 	"bytes"
 	"context"
-	"fmt"
+	"errors"
 	"io"
+	"net"
+	"net/http"
 	"os"
-	"os/exec"
-	"os/signal"
-	"strconv"
+	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
+	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
-)
-
-// asFloor and asSource make this test binary one of the children; the value is
-// their number of threads or frames.
-const (
-	asFloor  = "TEST_BINARY_AS_FLOOR"
-	asSource = "TEST_BINARY_AS_SOURCE"
 )
 
 func TestMain(m *testing.M) {
 	testrelay.Main()
-	serve := func(f func(ctx context.Context) error) {
-		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-		defer stop()
-		if err := f(ctx); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Exit(0)
-	}
-	if n, err := strconv.Atoi(os.Getenv(asFloor)); err == nil {
-		serve(func(ctx context.Context) error { return Floor(ctx, n, os.Stdout) })
-	}
-	if n, err := strconv.Atoi(os.Getenv(asSource)); err == nil {
-		serve(func(ctx context.Context) error { return Source(ctx, n, os.Stdin, os.Stdout) })
-	}
 	os.Exit(m.Run())
 }
 
-// program runs this test binary.
-func program(t *testing.T) Program {
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	child := func(name string, n int) *exec.Cmd {
-		cmd := exec.Command(self)
-		cmd.Env = append(os.Environ(), fmt.Sprint(name, "=", n))
-		return cmd
-	}
-	return Program{
-		Relay:  testrelay.Spawn,
-		Floor:  func(threads int) *exec.Cmd { return child(asFloor, threads) },
-		Source: func(count int) *exec.Cmd { return child(asSource, count) },
-	}
+// measure runs a benchmark with this test binary as the relay, and without the floor.
+func measure(t *testing.T, b runner.Benchmark, env ...string) (*results.Run, error) {
+	return runner.Run(t.Context(), b, runner.Options{Options: server.Options{Relay: os.Args[0], Env: append(env, testrelay.Environ())}})
 }
 
 // TestRun: each load does against a relay what it says, and has its figure.
 // What the consumers get is checked by the loads themselves (FIREHOSELOAD-1;
 // F18, F36, F37; hard cases 14 and 18).
 func TestRun(t *testing.T) {
-	o := Options{
-		Rounds: 1, Fans: []Fan{{20, 2, 10, 3, true}, {10, 1, 5, 2, false}},
+	run, err := measure(t, Benchmark(Options{
+		Fans:    []Fan{{20, 2, 10, 3, true}, {10, 1, 5, 2, false}},
 		Healthy: 2, Stalled: 5, BoundBytes: 1 << 20, Upstream: 500,
+	}))
+	if err != nil {
+		t.Fatal(err)
 	}
-	var out, progress bytes.Buffer
-	if err := Run(t.Context(), program(t), o, &out, &progress); err != nil {
-		t.Fatalf("%v\n%s", err, &progress)
+	page := run.Markdown()
+	samples := slices.DeleteFunc(run.Benchmarks[0].Samples, func(s results.Sample) bool { return s.Server == floorName })
+	if want := 3*3 + 2 + 2; len(samples) != want {
+		t.Errorf("%d samples, want %d", len(samples), want)
 	}
-	rows := strings.Count(out.String(), "\n| ") - 1
-	if want := 2*6 + 7 + 2; rows != want {
-		t.Errorf("%d rows, want %d", rows, want)
-	}
-	_, table, _ := strings.Cut(out.String(), "Value |")
-	for line := range strings.Lines(strings.ReplaceAll(table, "---", "")) {
-		for _, wrong := range []string{"NaN", "Inf", "not measured", "| 0.000 us", " -"} {
-			// The resident memory may shrink: what was free before is given back.
-			if strings.Contains(line, wrong) && !(wrong == " -" && strings.Contains(line, "resident memory")) {
-				t.Errorf("a figure is %q in %s", wrong, line)
-			}
+	for _, s := range samples {
+		if len(s.Values) == 0 || s.Values[0].Value <= 0 || !strings.Contains(page, "| "+s.Load+" |") {
+			t.Errorf("%+v lacks a figure, or a row in\n%s", s, page)
 		}
-	}
-	if t.Failed() {
-		t.Log(out.String())
 	}
 }
 
 // TestRunFails: a relay that refuses is an error, not a figure.
 func TestRunFails(t *testing.T) {
-	p := program(t)
-	start := p.Relay
-	for want, env := range map[string]string{
-		"429": "FIREHOSE_MAX_CONSUMERS=1", // of the consumers
-		"413": "FIREHOSE_MAX_FRAME_BYTES=1024",
-	} {
-		p.Relay = func(all ...string) (*process.Relay, error) { return start(append(all, env)...) }
-		sample, err := newSample()
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := &suite{p: p, sample: sample, Sheet: harness.Sheet{Progress: io.Discard}}
-		d, err := s.relaySide(t.Context(), Fan{Consumers: 2})
-		if err == nil {
-			if err = d.t.publish(firstSeq, 1); err == nil {
-				err = d.t.published(firstSeq, 1)
-			}
-			if closing := d.close(); closing != nil {
-				t.Error(closing)
-			}
-		}
-		if err == nil || !strings.Contains(err.Error(), want) {
+	for want, env := range map[string]string{"429": "FIREHOSE_MAX_CONSUMERS=1", "413": "FIREHOSE_MAX_FRAME_BYTES=1024"} {
+		_, err := measure(t, runner.Benchmark{Loads: []runner.Load{Fan{2, 1, 1, 1, false}.load()}}, env)
+		if !errors.Is(err, runner.ErrFailed) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", env, err, want)
 		}
 	}
 }
 
-// TestWithRounds: the options that it is asked of stay as they are.
-func TestWithRounds(t *testing.T) {
-	before := Standard.Fans[0].Rounds
-	o := Standard.WithRounds(before + 1)
-	if o.Rounds != before+1 || o.Fans[0].Rounds != before+1 || Standard.Fans[0].Rounds != before {
-		t.Errorf("%+v of %+v", o, Standard)
+// TestWrongDeliveries: a publisher whose record of the stream is damaged sees what
+// a faulty relay would show it (FIREHOSELOAD-1, FIREHOSELOAD-2).
+func TestWrongDeliveries(t *testing.T) {
+	play := func(ctx context.Context, trial *runner.Trial) error {
+		p, err := openRelay(ctx, trial, 2, 0)
+		if err != nil {
+			return err
+		}
+		c, err := p.publish(ctx, burstFrames, 0, 1)
+		if err != nil {
+			return err
+		}
+		f := func(want string, err error) {
+			if !errors.Is(err, errStream) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%v, want %s", err, want)
+			}
+		}
+		short := c
+		short.Bytes--
+		f("bytes were delivered", p.check(ctx, 0, short))
+		p.commits.began++
+		f("not what was published", p.check(ctx, 0, c))
+		p.told[0], p.told[1] = p.told[1], p.told[0]
+		f("but delivered it at", p.check(ctx, 0, c))
+		p.placed++
+		_, err = p.publish(ctx, 2, 0, 1)
+		f("2 lost", err)
+		return nil
+	}
+	wrong := runner.Load{Servers: []server.Spec{sluice()}, Open: runner.EachRound(play)}
+	if _, err := measure(t, runner.Benchmark{Loads: []runner.Load{wrong}}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestPacker: a burst for the floor is that many whole messages, with each frame in its place.
+func TestPacker(t *testing.T) {
+	const first = 7
+	for _, messages := range []int{1, 3, burstFrames} {
+		var sent, want, got []byte
+		for n := first; n < first+burstFrames; n++ {
+			sent = packer(first, burstFrames, messages)(sent, n)
+			want = append(want, marked(n, frameBytes)...)
+		}
+		for range messages {
+			_, payload, rest := wsframe.Cut(sent)
+			got, sent = append(got, payload...), rest
+		}
+		if len(sent) > 0 || !bytes.Equal(got, want) {
+			t.Errorf("%d messages: %d of %d bytes, and %d left over", messages, len(got), len(want), len(sent))
+		}
+	}
+}
+
+// TestHostResumes: a cursor is exclusive (F24).
+func TestHostResumes(t *testing.T) {
+	h := startHost(10)
+	defer h.Close()
+	close(h.released)
+	conn, err := net.Dial("tcp4", h.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_, _ = conn.Write(load.Upgrade(streamPath+"?cursor=1099511627779", "")) // firstSeq + 3
+	in := bufio.NewReader(conn)
+	if _, err := http.ReadResponse(in, nil); err != nil {
+		t.Fatal(err)
+	}
+	got := make([]byte, 6*messageBytes)
+	if _, err := io.ReadFull(in, got); err != nil || !bytes.Equal(got, h.messages[4*messageBytes:]) {
+		t.Errorf("not the frames after the cursor: %v", err)
 	}
 }

@@ -4,145 +4,89 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
-// stall is the result of a run with stalled consumers.
-type stall struct {
-	rate     float64 // frames per second to healthy consumers
-	held     float64 // bytes in the ring, as the relay reports
-	heap     float64 // live heap growth while all frames are retained
-	resident float64 // resident memory growth at that point
-	after    float64 // live heap growth after stalled consumers are disconnected
-	slow     float64 // consumers disconnected as too slow
-}
+// socketBytes exceeds what a connection can buffer: SLUICE_SEND_BUFFER plus the
+// consumer's small receive buffer.
+const socketBytes = 512 << 10
 
-// bound is the memory that F37 allows beyond the fixed overhead: twice the byte
-// limit plus one frame per connection.
-func (s *suite) bound() float64 {
-	return float64(2*s.o.BoundBytes) + float64((s.o.Stalled+s.o.Healthy)*len(s.sample.frame()))
-}
+const tooSlowMetric = "sluice_firehose_too_slow_total"
 
-// stalls measures the relay with and without consumers that stall, alternately
-// (F36, F37; hard case 18).
-func (s *suite) stalls(ctx context.Context) error {
-	var with, without, ratio, held, heap, resident, after, slow []float64
-	for round := range s.o.Rounds {
-		beside, err := s.stallCost(ctx, s.o.Stalled)
-		if err != nil {
-			return err
-		}
-		alone, err := s.stallCost(ctx, 0)
-		if err != nil {
-			return err
-		}
-		with, without = append(with, beside.rate), append(without, alone.rate)
-		ratio = append(ratio, beside.rate/alone.rate)
-		held = append(held, beside.held)
-		heap, resident = append(heap, beside.heap), append(resident, beside.resident)
-		after, slow = append(after, beside.after), append(slow, beside.slow)
-		s.Logf("stalled, round %d: %.0f frames/s, alone %.0f; live heap + %.1f MiB, resident + %.1f MiB, after the disconnect + %.1f MiB",
-			round+1, beside.rate, alone.rate, beside.heap/mib, beside.resident/mib, beside.after/mib)
+var (
+	disconnected = results.Measure{Name: "disconnected beyond the limit", Unit: results.Count}
+	memoryLimit  = results.Measure{Name: "limit", Unit: results.Bytes} // F37
+	heldBytes    = results.Measure{Name: "replay buffer", Unit: results.Bytes}
+	liveHeap     = results.Measure{Name: "live heap", Unit: results.Bytes}
+	heapToHeld   = results.Measure{Name: "heap to buffer", Unit: results.Factor}
+	heapToLimit  = results.Measure{Name: "heap to limit", Unit: results.Factor}
+	resident     = results.Measure{Name: "resident", Unit: results.Bytes}
+	heapAfter    = results.Measure{Name: "heap after the disconnect", Unit: results.Bytes}
+)
+
+func stalledName(stalled int) string { return fmt.Sprint(stalled, " stalled") }
+
+// stalledLoad measures the relay beside consumers that never read (F36, F37; hard case 18).
+func (o Options) stalledLoad(stalled int) runner.Load {
+	return runner.Load{
+		Name:    stalledName(stalled),
+		Servers: []server.Spec{sluice(fmt.Sprint("FIREHOSE_REPLAY_BYTES=", o.BoundBytes), "FIREHOSE_REPLAY_FRAMES=1000000")},
+		Open:    runner.EachRound(func(ctx context.Context, t *runner.Trial) error { return o.stall(ctx, t, stalled) }),
 	}
-	name := fmt.Sprintf("%d stalled consumers and %d that read", s.o.Stalled, s.o.Healthy)
-	s.Add(name, "frames/s in bursts, with stalled consumers; without", "%.0f; %.0f", harness.Median(with), harness.Median(without))
-	s.Add(name, "per-round ratio", "%s", harness.Spread(ratio))
-	s.Add(name, "memory limit: twice the replay limit plus one frame per consumer", "%.1f MiB", s.bound()/mib)
-	s.Add(name, "bytes in the replay buffer; growth of the live heap; ratio", "%.1f MiB; %.1f MiB; %.3f",
-		harness.Median(held)/mib, harness.Median(heap)/mib, harness.Median(heap)/harness.Median(held))
-	s.Add(name, "growth of the live heap relative to that limit", "%.3f", harness.Median(heap)/s.bound())
-	s.Add(name, "growth of the resident memory meanwhile, GOGC=100", "%.1f MiB", harness.Median(resident)/mib)
-	s.Add(name, "consumers disconnected with ConsumerTooSlow beyond the limit; heap growth afterwards", "%.0f; %.1f MiB", harness.Median(slow), harness.Median(after)/mib)
+}
+
+// stall publishes frames up to just below twice the replay limit, and then as many again.
+func (o Options) stall(ctx context.Context, t *runner.Trial, stalled int) error {
+	p, err := openRelay(ctx, t, o.Healthy, stalled)
+	if err != nil {
+		return err
+	}
+	// A first burst opens the publishing connections, which are fixed overhead.
+	_, before, err := p.publishAndWeigh(ctx, 0, 1)
+	if err != nil {
+		return err
+	}
+	// The warm-up fills the stalled consumers' sockets. Until then the relay sees no stall.
+	fill := socketBytes/messageBytes/burstFrames + 1
+	times := 2*o.BoundBytes/messageBytes*95/100/burstFrames - 1 - fill
+	c, full, err := p.publishAndWeigh(ctx, fill, times)
+	if err != nil {
+		return err
+	}
+	if slow, err := t.Server.Metric(tooSlowMetric); err != nil || slow > 0 {
+		return errors.Join(fmt.Errorf("firehoseload: %.0f consumers were disconnected before reaching twice the replay limit", slow), err)
+	}
+	if _, err := p.publish(ctx, burstFrames, 0, times+2*fill); err != nil {
+		return err
+	}
+	if err := t.Server.AwaitMetric(ctx, tooSlowMetric, float64(stalled)); err != nil {
+		return err
+	}
+	after, err := t.Server.LiveHeap()
+	if err != nil {
+		return err
+	}
+	heap, limit := full.heap-before.heap, float64(2*o.BoundBytes+(stalled+o.Healthy)*frameBytes)
+	t.Record(stalledName(stalled), framesPerSecond.Of(float64(c.Events)/c.Wall.Seconds()), disconnected.Of(float64(stalled)),
+		memoryLimit.Of(limit), heldBytes.Of(full.held), liveHeap.Of(heap), heapToHeld.Of(heap/full.held), heapToLimit.Of(heap/limit),
+		resident.Of(full.resident-before.resident), heapAfter.Of(after-before.heap))
 	return nil
 }
 
-const (
-	mib = 1 << 20
-	// socketBytes exceeds what a connection can buffer: SLUICE_SEND_BUFFER plus
-	// the consumer's small receive buffer.
-	socketBytes = 512 << 10
-)
+// memory is what a relay uses, in bytes.
+type memory struct{ resident, heap, held float64 }
 
-// stallCost measures a fresh relay: frames up to just below twice the byte
-// bound, and then as many again.
-func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error) {
-	r, err := s.p.start(fmt.Sprint("FIREHOSE_REPLAY_BYTES=", s.o.BoundBytes), "FIREHOSE_REPLAY_FRAMES=1000000")
+// publishAndWeigh publishes bursts, and then reads the relay's memory.
+func (p *publisher) publishAndWeigh(ctx context.Context, warm, times int) (cost, memory, error) {
+	c, err := p.publish(ctx, burstFrames, warm, times)
 	if err != nil {
-		return m, err
+		return c, memory{}, err
 	}
-	defer func() { err = errors.Join(err, r.CloseChecked()) }()
-	t := newPosts(r.Addr, s.sample)
-	defer t.close()
-	all, err := s.consumersOf(r.Addr, s.o.Healthy)
-	if err != nil {
-		return m, err
-	}
-	defer all.close()
-	if err := all.stall(r.Addr, stalled); err != nil {
-		return m, err
-	}
-	if err := r.AwaitMetric(ctx, "sluice_firehose_consumers", float64(s.o.Healthy+stalled)); err != nil {
-		return m, err
-	}
-	// A first burst opens the publishing connections, which are fixed overhead.
-	// The ring does not store WebSocket headers.
-	if err := burst(ctx, t, all, burstFrames, 1); err != nil {
-		return m, err
-	}
-	heap, resident, err := memory(r)
-	if err != nil {
-		return m, err
-	}
-	// Fill the stalled consumers' sockets first. Until then the relay sees no
-	// stall.
-	fill := socketBytes/len(s.sample.message)/burstFrames + 1
-	if err := burst(ctx, t, all, burstFrames, fill); err != nil {
-		return m, err
-	}
-	held := int(2*s.o.BoundBytes)/len(s.sample.message)*95/100/burstFrames - 1 - fill
-	began := time.Now()
-	if err := burst(ctx, t, all, burstFrames, held); err != nil {
-		return m, err
-	}
-	m.rate = float64(held*burstFrames) / time.Since(began).Seconds()
-	if m.slow, err = r.Metric("sluice_firehose_too_slow_total"); err != nil {
-		return m, err
-	}
-	if m.slow > 0 {
-		return m, fmt.Errorf("firehoseload: %.0f consumers were disconnected before reaching twice the replay limit", m.slow)
-	}
-	heapHeld, residentHeld, err := memory(r)
-	if err != nil {
-		return m, err
-	}
-	if m.held, err = r.Metric("sluice_firehose_held_bytes"); err != nil {
-		return m, err
-	}
-	m.heap, m.resident = heapHeld-heap, residentHeld-resident
-	if err := burst(ctx, t, all, burstFrames, held+2*fill); err != nil {
-		return m, err
-	}
-	if err := r.AwaitMetric(ctx, "sluice_firehose_too_slow_total", float64(stalled)); err != nil {
-		return m, err
-	}
-	m.slow = float64(stalled)
-	heapAfter, _, err := memory(r)
-	m.after = heapAfter - heap
-	return m, err
-}
-
-// memory returns the live heap, and the resident memory before the collection.
-func memory(r *harness.Relay) (heap, resident float64, err error) {
-	rss, err := load.RSSBytes(r.PID())
-	if err != nil {
-		return 0, 0, err
-	}
-	if err := r.Collect(); err != nil {
-		return 0, 0, err
-	}
-	heap, err = r.Metric("go_memstats_heap_alloc_bytes")
-	return heap, float64(rss), err
+	rss, rssErr := p.server.RSSBytes() // before the collection
+	heap, heapErr := p.server.LiveHeap()
+	held, err := p.server.Metric("sluice_firehose_held_bytes")
+	return c, memory{float64(rss), heap, held}, errors.Join(rssErr, heapErr, err)
 }
