@@ -56,8 +56,10 @@ func paragraph(page *strings.Builder, text string) {
 func (b *Benchmark) writeGoals(page *strings.Builder) {
 	g := grid{labels: 1, rows: [][]string{{"What", "Figure", "The other", "Ratio", "Goal", "Met in"}}}
 	for _, goal := range b.Goals {
-		own, other, unit := b.Series(goal.Of, goal.Measure), goal.best(b), goal.Measure.Unit
-		figure, row := own, []string{goal.Title, own.Text(unit), other.Text(unit), "", "", ""}
+		own, other := b.Series(goal.Of, goal.Measure), goal.best(b)
+		unit := goal.Measure.Unit
+		figure := own
+		row := []string{goal.Title, own.Text(unit), other.Text(unit), "", "", ""}
 		if len(goal.Against) > 0 {
 			figure, unit = own.Over(other), Factor
 			row[3] = figure.Text(unit)

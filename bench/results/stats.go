@@ -127,9 +127,19 @@ func (g Goal) best(b *Benchmark) Series {
 // met returns in how many rounds a figure keeps the goal's bound.
 func (g Goal) met(figure Series) (rounds int) {
 	for _, v := range figure {
-		if g.Limit == AtLeast && v >= g.Bound || g.Limit == AtMost && v <= g.Bound || g.Limit == Below && v < g.Bound {
+		if g.isMetBy(v) {
 			rounds++
 		}
 	}
 	return rounds
+}
+
+func (g Goal) isMetBy(v float64) bool {
+	switch g.Limit {
+	case AtLeast:
+		return v >= g.Bound
+	case AtMost:
+		return v <= g.Bound
+	}
+	return v < g.Bound
 }

@@ -87,7 +87,8 @@ func (a *app) benchmarkCommand(e entry) *cli.Command {
 func (a *app) runEntry(ctx context.Context, cmd *cli.Command, e entry) error {
 	debug.SetGCPercent(clientGCPercent)
 	o := a.commonOptions(cmd)
-	dir, data, page := cmd.String(flagOut), cmp.Or(e.data, e.name), cmp.Or(e.page, e.name)
+	dir := cmd.String(flagOut)
+	data, page := cmp.Or(e.data, e.name), cmp.Or(e.page, e.name)
 	b, err := e.benchmark(cmd, &o)
 	if err != nil {
 		return usageError(err)
