@@ -7,5 +7,8 @@
 // fleet's events and a few long-lived sessions that rarely write. The logs stay in
 // the page cache if the machine has room for them.
 //
-// Thread rule: Run starts goroutines, and returns when its relays have ended.
+// The benchmark "history" of package scenario shares [Log], [Starts], [Post] and [LookUp].
+//
+// Thread rule: everything runs on the runner's goroutine. One more generates events
+// while they are posted.
 package restartload

@@ -6,11 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/internal/lib/units"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 const (
@@ -22,91 +23,117 @@ const (
 // filling is the result of filling logs. It is stored beside them for later runs.
 type filling struct {
 	contents
-	Held      int64           // events in the first log, to the nearest sample
-	DiskBytes int64           // of the first log, after a stop
-	CPU       []time.Duration // of each relay
+	Held      int64 // events in the first log, to the nearest sample
+	DiskBytes int64 // of the first log, after a stop
 }
 
-// fill gives the logs the same events, a little more than they hold, unless an
-// earlier run has filled them all.
-func (b *bench) fill(ctx context.Context, logs ...*storedLog) (f filling, err error) {
-	record := logs[len(logs)-1].dir + ".json"
-	if text, err := os.ReadFile(record); err == nil {
-		b.sheet.Logf("using the log in %s", logs[0].dir)
-		err = json.Unmarshal(text, &f)
-		f.CPU = nil // of another build, perhaps
-		return f, err
-	}
-	b.sheet.Logf("filling %s", logs[0].dir)
-	began := time.Now()
-	f, err = feedLogs(ctx, logs)
-	if err != nil {
-		return f, fmt.Errorf("filling %s: %w", logs[0].dir, err)
-	}
-	b.sheet.Logf("%d events took %.0f s", f.Events, time.Since(began).Seconds())
-	text, err := json.Marshal(f)
-	return f, errors.Join(err, os.WriteFile(record, text, 0o644))
+// logSet is some logs of one size that get the same events, a little more than they hold.
+type logSet struct {
+	logs   []Log
+	relays []server.Spec // one for each log
+	filling
 }
 
-func feedLogs(ctx context.Context, logs []*storedLog) (f filling, err error) {
-	var relays []*harness.Relay
-	for _, l := range logs {
-		if _, err := os.Stat(l.dir); err == nil {
-			return f, fmt.Errorf("%s is left from another run; remove it", l.dir)
-		}
-		if err := l.start(ctx); err != nil {
-			return f, err
-		}
-		relays = append(relays, l.relay)
+func (s *logSet) record() string { return s.logs[len(s.logs)-1].Dir + ".json" }
+
+func (s *logSet) full() bool { return s.Held > 0 }
+
+// read reads the record of an earlier run, if that has filled all the logs.
+func (s *logSet) read() error {
+	if text, err := os.ReadFile(s.record()); err == nil {
+		return json.Unmarshal(text, &s.filling)
 	}
-	total := logs[0].bytes + min(logs[0].bytes/4, 256<<20) // so that it also trims
+	if i := slices.IndexFunc(s.logs, Log.Exists); i >= 0 {
+		return fmt.Errorf("%s is left from another run; remove it", s.logs[i].Dir)
+	}
+	return nil
+}
+
+// fill returns the load that fills the logs, unless they are full. The relays take turns within
+// one stream of events, so the last one's Play feeds them all.
+func (s *logSet) fill(name string) runner.Load {
+	var trials []*runner.Trial
+	var before []time.Duration
+	return runner.Load{
+		Name: name, Servers: s.relays, Once: true, Keep: runner.Always,
+		Skip: func(string, int) bool { return s.full() },
+		Open: func(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+			cpu, err := AwaitReady(ctx, t.Server)
+			if err != nil {
+				return nil, err
+			}
+			trials, before = append(trials, t), append(before, cpu)
+			if len(trials) < len(s.logs) {
+				return func(context.Context) error { return nil }, nil
+			}
+			return func(ctx context.Context) error { return s.feed(ctx, name, trials, before) }, nil
+		},
+	}
+}
+
+// feed fills the logs and stops their relays, which have used the CPU times before.
+func (s *logSet) feed(ctx context.Context, name string, trials []*runner.Trial, before []time.Duration) error {
+	first := s.logs[0]
+	trials[0].Logf("filling %s", first.Dir)
+	total := first.Bytes + min(first.Bytes/4, 256<<20) // so that it also trims
 	events, err := newSource(1, total)
 	if err != nil {
-		return f, err
+		return err
+	}
+	var relays []*server.Server
+	for _, t := range trials {
+		relays = append(relays, t.Server)
 	}
 	if err := events.feed(ctx, total, relays...); err != nil {
-		return f, err
+		return err
 	}
-	f.contents = events.contents
-	for _, l := range logs {
-		cpu, err := load.CPUTime(l.relay.PID())
+	for i, t := range trials {
+		cpu, err := t.Server.CPUTime()
 		if err != nil {
-			return f, err
+			return err
 		}
-		f.CPU = append(f.CPU, cpu-l.readyCPU)
+		t.Record(name, results.CPUPerEvent.Of(float64(cpu-before[i])/float64(events.Events)))
 	}
-	held, err := heldSamples(logs[0], f.Samples)
+	held, err := heldSamples(relays[0], events.Samples)
+	for _, relay := range relays {
+		err = errors.Join(err, Stop(relay))
+	}
 	if err != nil {
-		return f, err
+		return err
 	}
-	f.Held = f.Events - held[0].Before
-	for _, l := range logs {
-		if err := l.stop(); err != nil {
-			return f, err
-		}
+	disk, err := first.diskBytes()
+	if err != nil {
+		return err
 	}
-	f.DiskBytes, err = logs[0].diskBytes()
-	return f, err
+	s.filling = filling{contents: events.contents, Held: events.Events - held[0].Before, DiskBytes: disk}
+	text, err := json.Marshal(s.filling)
+	return errors.Join(err, os.WriteFile(s.record(), text, 0o644))
 }
 
-func (b *bench) reportIngest(f filling) {
-	name := "filling " + units.FormatSize(b.Small)
-	if len(f.CPU) < 2 {
-		b.sheet.Add(name, "CPU per event, relay / base", "not measured: no base, or the logs were kept")
-		return
-	}
-	micros := func(i int) float64 { return f.CPU[i].Seconds() * 1e6 / float64(f.Events) }
-	b.sheet.Add(name, "CPU per event, relay / base", "%.2f / %.2f us, ratio %.3f", micros(0), micros(1), micros(0)/micros(1))
-}
-
-func (b *bench) reportSpace(f filling) {
-	limit, disk := float64(b.Large)/float64(f.Held), float64(f.DiskBytes)/float64(f.Held)
+// recordSpace records how much of the limit, and of the disk, some numbers of events take.
+func (s *logSet) recordSpace(t *runner.Trial) {
 	row := func(name string, events float64) {
-		b.sheet.Add(name, "events; of SLUICE_HISTORY; of history.db", "%.0f; %s; %s",
-			events, units.RoundSize(int64(events*limit)), units.RoundSize(int64(events*disk)))
+		share := events / float64(s.Held)
+		t.Record(name, Events.Of(events), ofLimit.Of(share*float64(s.logs[0].Bytes)), onDisk.Of(share*float64(s.DiskBytes)))
 	}
-	row("the large log", float64(f.Held))
-	row("a session of the demo", float64(f.Events)/float64(f.Sessions))
+	row("the large log", float64(s.Held))
+	row("one session of the demo", float64(s.Events)/float64(s.Sessions))
 	row(fmt.Sprintf("%d agents for %d days, at %d events a day each", agents, plannedDays, plannedEventsPerDay),
 		agents*plannedDays*plannedEventsPerDay)
+}
+
+// diskBytes returns the size of the files in the data directory.
+func (l Log) diskBytes() (total int64, _ error) {
+	entries, err := os.ReadDir(l.Dir)
+	if err != nil {
+		return 0, err
+	}
+	for _, entry := range entries {
+		info, err := entry.Info()
+		if err != nil {
+			return 0, err
+		}
+		total += info.Size()
+	}
+	return total, nil
 }

@@ -1,6 +1,7 @@
 package restartload
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -8,8 +9,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
@@ -17,83 +19,112 @@ import (
 
 const (
 	requestTimeout = time.Minute
-	// maxTailBytes is what a relay stores between its start and a kill.
-	maxTailBytes = 32 << 20
+	// NoSync is the setting with which a log is filled quickly.
+	NoSync = "SLUICE_HISTORY_SYNC=off"
 )
 
-// storedLog is a data directory, and the relay that runs on it.
-type storedLog struct {
-	launch harness.Launcher
-	dir    string
-	bytes  int64 // SLUICE_HISTORY
-
-	relay    *harness.Relay // nil unless it runs
-	started  time.Time
-	readyCPU time.Duration
+// Log is a data directory with a SQLite history, which outlives the relays that run on it.
+type Log struct {
+	Dir   string
+	Bytes int64 // SLUICE_HISTORY
 }
 
-// start runs the relay and waits until it is ready.
-func (l *storedLog) start(ctx context.Context) (err error) {
-	l.started = time.Now()
-	l.relay, err = l.launch.Start("SLUICE_DATA="+l.dir, "SLUICE_HISTORY="+units.FormatSize(l.bytes), "SLUICE_HISTORY_SYNC=off")
-	for err == nil {
-		res, failure := relaytest.Get(l.relay.Addr, "/readyz", requestTimeout)
-		if failure == nil && res.Status == http.StatusOK {
-			l.readyCPU, err = load.CPUTime(l.relay.PID())
-			break
+// Directory returns kept, or a temporary directory if that is empty. remove removes only the latter.
+func Directory(kept string) (dir string, remove func(), err error) {
+	if kept != "" {
+		return kept, func() {}, nil
+	}
+	dir, err = os.MkdirTemp("", "sluicebench")
+	return dir, func() { _ = os.RemoveAll(dir) }, err
+}
+
+// Exists reports whether the log's directory exists.
+func (l Log) Exists() bool {
+	_, err := os.Stat(l.Dir)
+	return err == nil
+}
+
+// Relay returns the relay on the log, with those variables.
+func (l Log) Relay(env ...string) server.Spec {
+	return server.Sluice(append(env, "SLUICE_DATA="+l.Dir, "SLUICE_HISTORY="+units.FormatSize(l.Bytes))...)
+}
+
+// Base returns a relay's spec with an earlier build in its place.
+func Base(relay server.Spec, path string) server.Spec {
+	base := relay.Named("base")
+	base.Program = server.Relay(path)
+	return base
+}
+
+// WhenFull returns a spec that refuses to start unless its log has been filled.
+func WhenFull(spec server.Spec, full func() bool) server.Spec {
+	spec.Prepare = func(context.Context, *server.Server) ([]string, error) {
+		if !full() {
+			return nil, errors.New("the log was not filled")
 		}
-		err = errors.Join(failure, l.problem(), client.Pause(ctx, 10*time.Millisecond))
+		return nil, nil
 	}
-	return err
+	return spec
 }
 
-func (l *storedLog) problem() error {
-	if lines := l.relay.Problems(); len(lines) > 0 {
-		return fmt.Errorf("the relay logs: %s", lines[0])
-	}
-	return nil
-}
-
-// stop shuts the relay down, if it runs.
-func (l *storedLog) stop() error {
-	relay := l.relay
-	l.relay = nil
-	if relay == nil {
-		return nil
-	}
-	return relay.CloseChecked()
-}
-
-func (l *storedLog) tailBytes() int64 { return min(l.bytes/16, maxTailBytes) }
-
-// kill kills the running relay at the end of a burst of new events.
-func (l *storedLog) kill(ctx context.Context, tailBytes int64) error {
-	tail, err := newSource(uint64(time.Now().UnixNano()), 0)
-	if err != nil {
-		return err
-	}
-	if err := tail.feed(ctx, tailBytes, l.relay); err != nil {
-		return err
-	}
-	l.relay.Kill()
-	err = l.problem()
-	_ = l.relay.Close() // reports the kill
-	l.relay = nil
-	return err
-}
-
-// diskBytes returns the size of the files in the data directory.
-func (l *storedLog) diskBytes() (total int64, _ error) {
-	entries, err := os.ReadDir(l.dir)
-	if err != nil {
-		return 0, err
-	}
-	for _, entry := range entries {
-		info, err := entry.Info()
-		if err != nil {
+// AwaitReady waits until a relay has recovered its log, and returns its CPU time until then.
+func AwaitReady(ctx context.Context, s *server.Server) (time.Duration, error) {
+	for {
+		res, err := relaytest.Get(s.Addr, "/readyz", requestTimeout)
+		if err == nil && res.Status == http.StatusOK {
+			return s.CPUTime()
+		}
+		if err := errors.Join(err, s.CheckLog(), client.Pause(ctx, 10*time.Millisecond)); err != nil {
 			return 0, err
 		}
-		total += info.Size()
 	}
-	return total, nil
+}
+
+// Start starts a stopped relay again, and then acts as AwaitReady.
+func Start(ctx context.Context, s *server.Server) (time.Duration, error) {
+	if err := s.StartAgain(ctx); err != nil {
+		return 0, err
+	}
+	return AwaitReady(ctx, s)
+}
+
+// Stop shuts a relay down. It fails unless the relay exits cleanly and has logged no error.
+func Stop(s *server.Server) error { return errors.Join(s.Stop(), s.CheckLog()) }
+
+// Starts returns a load whose relays take turns to start, so that only one runs at a time. play
+// finds its relay ready, after that much CPU time, and must leave it running.
+func Starts(name string, relays []server.Spec, play func(ctx context.Context, t *runner.Trial, cpu time.Duration) error) runner.Load {
+	return runner.Load{
+		Name: name, Servers: relays, Keep: runner.Always,
+		Open: func(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+			_, err := AwaitReady(ctx, t.Server)
+			return func(ctx context.Context) error {
+				cpu, err := Start(ctx, t.Server)
+				if err == nil {
+					err = play(ctx, t, cpu)
+				}
+				return errors.Join(err, Stop(t.Server))
+			}, errors.Join(err, Stop(t.Server))
+		},
+	}
+}
+
+// Post sends a request for each body, which has an event on each line, on that many connections.
+func Post(ctx context.Context, s *server.Server, bodies [][]byte, conns int) (took time.Duration, _ error) {
+	out, err := load.Ingest(ctx, load.IngestLoad{
+		Addr: s.Addr, Conns: conns, Requests: len(bodies),
+		Body: func(dst []byte, i int) []byte {
+			kind := "application/x-ndjson"
+			if bytes.IndexByte(bodies[i], '\n') == len(bodies[i])-1 {
+				kind = "application/json"
+			}
+			dst = fmt.Appendf(dst, "POST /events HTTP/1.1\r\nHost: 127.0.0.1\r\nAEP-Version: 0.1\r\n"+
+				"Content-Type: %s\r\nContent-Length: %d\r\n\r\n", kind, len(bodies[i]))
+			return append(dst, bodies[i]...)
+		},
+	})
+	if err == nil && out.Failed > 0 {
+		err = fmt.Errorf("%d requests were refused", out.Failed)
+	}
+	return out.Wall, err
 }

@@ -6,17 +6,19 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/lib/units"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // heldSamples returns the samples that the running relay has not trimmed: at least one.
-func heldSamples(l *storedLog, samples []sample) ([]sample, error) {
-	s, err := relaytest.OpenStream(l.relay.Addr, "/stream?cursor=start&live=0", relaytest.StreamOptions{})
+func heldSamples(relay *server.Server, samples []sample) ([]sample, error) {
+	s, err := relaytest.OpenStream(relay.Addr, "/stream?cursor=start&live=0", relaytest.StreamOptions{})
 	if err != nil {
 		return nil, err
 	}
@@ -38,37 +40,50 @@ func heldSamples(l *storedLog, samples []sample) ([]sample, error) {
 	}
 }
 
-// lookUp asks the running relay once for each session, the oldest first.
-func (b *bench) lookUp(l *storedLog, samples []sample) error {
-	held, err := heldSamples(l, samples)
+// LookUp asks once for the last 100 events of each session, the oldest first, and records the cost.
+func LookUp(t *runner.Trial, name string, sessions []string) error {
+	var nanos, read []float64
+	for _, session := range sessions {
+		before := bytesRead(t.Server.PID())
+		took, _, err := lastEvents(t.Server, session)
+		if err != nil {
+			return err
+		}
+		nanos, read = append(nanos, float64(took)), append(read, bytesRead(t.Server.PID())-before)
+	}
+	t.Record(name, Sessions.Of(float64(len(sessions))),
+		results.P50.Of(results.Median(nanos)), results.Slowest.Of(slices.Max(nanos)), oldestLookup.Of(nanos[0]),
+		medianRead.Of(results.Median(read)), mostRead.Of(slices.Max(read)))
+	return nil
+}
+
+// lookUpSamples looks up the sampled sessions that the log still holds, and the sparse ones.
+func lookUpSamples(t *runner.Trial, samples []sample) error {
+	held, err := heldSamples(t.Server, samples)
 	if err != nil {
 		return err
 	}
-	name := "the last 100 events, at " + units.FormatSize(l.bytes)
-	var millis []float64
+	var sessions []string
 	for _, e := range held {
-		took, _, err := lastEvents(l, e.Session)
-		if err != nil {
-			return err
-		}
-		millis = append(millis, took)
+		sessions = append(sessions, e.Session)
 	}
-	b.sheet.Add(name, fmt.Sprintf("%d sessions from all over the log", len(millis)),
-		"median %.1f ms, most %.1f ms, the oldest %.1f ms", harness.Median(millis), slices.Max(millis), millis[0])
+	if err := LookUp(t, "sessions from all over the log", sessions); err != nil {
+		return err
+	}
 	for _, events := range sparseEvents {
-		took, got, err := lastEvents(l, sparseName(events))
+		took, got, err := lastEvents(t.Server, sparseName(events))
 		if err != nil {
 			return err
 		}
-		b.sheet.Add(name, fmt.Sprintf("a session with up to %d events spread over the log", events), "%.1f ms for %d events", took, got)
+		t.Record(fmt.Sprintf("a session with up to %d events spread over the log", events), lookupTime.Time(took), Events.Of(float64(got)))
 	}
 	return nil
 }
 
-func lastEvents(l *storedLog, session string) (millis float64, events int, _ error) {
+func lastEvents(relay *server.Server, session string) (took time.Duration, events int, _ error) {
 	began := time.Now()
-	res, err := relaytest.Get(l.relay.Addr, "/sessions/events?last=100&session="+url.QueryEscape(session), requestTimeout)
-	millis = 1000 * time.Since(began).Seconds()
+	res, err := relaytest.Get(relay.Addr, "/sessions/events?last=100&session="+url.QueryEscape(session), requestTimeout)
+	took = time.Since(began)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -76,5 +91,13 @@ func lastEvents(l *storedLog, session string) (millis float64, events int, _ err
 	if res.Status != http.StatusOK || json.Unmarshal(res.Body, &answer) != nil || len(answer.Events) == 0 {
 		return 0, 0, fmt.Errorf("no events of %s: %d %.200s", session, res.Status, res.Body)
 	}
-	return millis, len(answer.Events), nil
+	return took, len(answer.Events), nil
+}
+
+// bytesRead returns how much a process has read with system calls, or 0 if the
+// kernel does not count it.
+func bytesRead(pid int) (n float64) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	_, _ = fmt.Sscanf(string(text), "rchar: %f", &n)
+	return n
 }

@@ -4,24 +4,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // Options says what to measure.
 type Options struct {
-	Rounds       int              // of the starts that are compared with the base's
-	Small, Large int64            // SLUICE_HISTORY
-	Window       time.Duration    // after a start, in which CPU time is counted
-	Dir          string           // keeps the logs for later runs; "" for a temporary one
-	Base         harness.Launcher // may be nil
+	Rounds       int           // of the starts that are compared with the base's
+	Small, Large int64         // SLUICE_HISTORY
+	Window       time.Duration // after a start, in which CPU time is counted
+	Dir          string        // keeps the logs for later runs; "" for a temporary one
+	Base         string        // the path of an earlier build, or ""
 }
 
 // The full measurement, and a smoke test with meaningless figures.
@@ -30,165 +29,159 @@ var (
 	Quick    = Options{Rounds: 1, Small: 1 << 20, Large: 2 << 20}
 )
 
-// WithRounds returns a copy of o that runs n times.
-func (o Options) WithRounds(n int) Options {
-	o.Rounds = n
-	return o
-}
+// Measures of every benchmark on a full log.
+var (
+	ReadyCPU = results.Measure{Name: "CPU until ready", Unit: results.Nanos}
+	LiveHeap = results.Measure{Name: "live heap", Unit: results.Bytes}
+	Events   = results.Measure{Name: "events", Unit: results.Count}
+	Sessions = results.Measure{Name: "sessions", Unit: results.Count}
+)
 
-// afters names what precedes a start, in the order of measuring.
-var afters = [2]string{"after a stop", "after kill -9"}
+var (
+	windowCPU    = results.Measure{Name: "CPU in the window", Unit: results.Nanos}
+	peakMemory   = results.Measure{Name: "peak memory", Unit: results.Bytes}
+	ofLimit      = results.Measure{Name: "of SLUICE_HISTORY", Unit: results.Bytes}
+	onDisk       = results.Measure{Name: "on disk", Unit: results.Bytes}
+	lookupTime   = results.Measure{Name: "time", Unit: results.Nanos}
+	oldestLookup = results.Measure{Name: "the oldest session", Unit: results.Nanos}
+	medianRead   = results.Measure{Name: "read from files, median", Unit: results.Bytes}
+	mostRead     = results.Measure{Name: "read from files, most", Unit: results.Bytes}
+)
 
+const (
+	afterStop, afterKill = "after a stop", "after kill -9"
+	// maxTailBytes bounds what a relay stores between its start and a kill.
+	maxTailBytes = 32 << 20
+)
+
+// bench is one run on its logs.
 type bench struct {
 	Options
-	sheet              *harness.Sheet
-	small, large, base *storedLog
+	small, large logSet
 }
 
-// Run writes a Markdown report to out and logs each row to progress.
-func (o Options) Run(ctx context.Context, launch harness.Launcher, out, progress io.Writer) (err error) {
-	if o.Dir == "" {
-		o.Dir, err = os.MkdirTemp("", "sluicebench")
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
+// Benchmark returns the benchmark "restart".
+func (o Options) Benchmark() (runner.Benchmark, error) {
+	dir, remove, err := Directory(o.Dir)
+	if err != nil {
+		return runner.Benchmark{}, err
 	}
-	logOf := func(launch harness.Launcher, name string, bytes int64) *storedLog {
-		return &storedLog{launch: launch, dir: filepath.Join(o.Dir, name+"-"+units.FormatSize(bytes)), bytes: bytes}
+	b := &bench{Options: o}
+	add := func(s *logSet, name string, size int64) {
+		l := Log{Dir: filepath.Join(dir, name+"-"+units.FormatSize(size)), Bytes: size}
+		s.logs, s.relays = append(s.logs, l), append(s.relays, l.Relay(NoSync))
 	}
-	b := &bench{
-		Options: o, sheet: &harness.Sheet{Progress: progress},
-		small: logOf(launch, "small", o.Small), large: logOf(launch, "large", o.Large), base: logOf(o.Base, "base", o.Small),
+	add(&b.small, "small", o.Small)
+	add(&b.large, "large", o.Large)
+	if o.Base != "" {
+		add(&b.small, "base", o.Small)
+		b.small.relays[1] = Base(b.small.relays[1], o.Base)
 	}
-	if err := errors.Join(b.measure(ctx), b.small.stop(), b.large.stop(), b.base.stop()); err != nil {
-		return err
+	if err := errors.Join(b.small.read(), b.large.read()); err != nil {
+		return runner.Benchmark{}, err
 	}
-	return b.sheet.WriteReport(out, "Starting on a full history", fmt.Sprintf("All processes share the machine.\n"+
-		"One publisher fills each SQLite log with the events of %d demo agents, in batches of up to %d, with sync off,\n"+
-		"until it has trimmed for a while. Relay and base take turns on the same events, each with a log of its own.\n"+
-		"A kill follows a burst of %s. Starts against the base are medians of %d rounds; the other rows are measured once.",
-		agents, batchEvents, units.RoundSize(b.small.tailBytes()), o.Rounds))
+	var relays []server.Spec
+	for _, relay := range b.small.relays {
+		relays = append(relays, WhenFull(relay, b.small.full))
+	}
+	return runner.Benchmark{Layout: b.layout(), Rounds: o.Rounds, Close: remove, Loads: []runner.Load{
+		b.small.fill("filling the small log"), Starts("starts", relays, b.startTwice),
+		b.large.fill("filling the large log"), b.bothSizes(afterStop), b.bothSizes(afterKill),
+	}}, nil
 }
 
-func (b *bench) measure(ctx context.Context) error {
-	logs := []*storedLog{b.small}
-	if b.Base != nil {
-		logs = append(logs, b.base)
+func (b *bench) layout() results.Layout {
+	base := results.Key{Server: "base"}
+	return results.Layout{
+		Name: "restart", Title: "Starting on a full history",
+		Method: fmt.Sprintf("The small SQLite log has %s, and the large one %s. One publisher fills each with the events of\n"+
+			"%d demo agents, in batches of up to %d, with sync off, until it has trimmed for a while. A base gets the same\n"+
+			"events in a log of its own. A kill follows a burst of %s. Only the starts on the small log have several rounds.\n"+
+			"A log that was kept from an earlier run gives no figure for ingest.",
+			units.FormatSize(b.Small), units.FormatSize(b.Large), agents, batchEvents, units.RoundSize(b.tailBytes())),
+		Tables: []results.Table{
+			{Title: "Ingest", Loads: []string{"filling *"}, Ratios: []results.Measure{results.CPUPerEvent}, Against: base},
+			{Title: "Starting on the small log", Loads: []string{"start *"}, Ratios: []results.Measure{ReadyCPU}, Against: base},
+			{
+				Title: "Starting at both sizes", Note: fmt.Sprintf("Memory is read at the end of a window of %v from the start.", b.Window),
+				Loads: []string{afterStop, afterKill}, Against: results.Key{Server: "small"},
+				Ratios: []results.Measure{ReadyCPU, windowCPU, results.Memory, peakMemory, LiveHeap},
+			},
+			{Title: "The last 100 events of a session", Loads: []string{"sessions *", "a session *"}},
+			{Title: "Space", Loads: []string{"the large log", "one session *", "* a day each"}},
+		},
 	}
-	small, err := b.fill(ctx, logs...)
+}
+
+func (b *bench) tailBytes() int64 { return min(b.Small/16, maxTailBytes) }
+
+// kill kills a relay at the end of a burst of new events.
+func (b *bench) kill(ctx context.Context, s *server.Server) error {
+	tail, err := newSource(uint64(time.Now().UnixNano()), 0)
 	if err != nil {
 		return err
 	}
-	b.reportIngest(small)
-	if err := b.compareStarts(ctx); err != nil {
-		return fmt.Errorf("starts against the base: %w", err)
-	}
-	large, err := b.fill(ctx, b.large)
-	if err != nil {
+	if err := tail.feed(ctx, b.tailBytes(), s); err != nil {
 		return err
 	}
-	b.reportSpace(large)
-	if err := b.compareSizes(ctx); err != nil {
-		return fmt.Errorf("starts at both sizes: %w", err)
-	}
-	return b.lookUp(b.large, large.Samples)
+	s.Kill()
+	return s.CheckLog()
 }
 
-// compareStarts adds the CPU time until ready, beside the base's.
-func (b *bench) compareStarts(ctx context.Context) error {
-	name := "start to ready, at " + units.FormatSize(b.Small)
-	if b.Base == nil {
-		b.sheet.Add(name, "CPU, relay / base", "not measured: no base")
-		return nil
+// startTwice records the start that followed a stop, and one after a kill.
+func (b *bench) startTwice(ctx context.Context, t *runner.Trial, cpu time.Duration) error {
+	t.Record("start "+afterStop, ReadyCPU.Time(cpu))
+	if err := b.kill(ctx, t.Server); err != nil {
+		return err
 	}
-	var seconds [len(afters)][2][]float64
-	for range b.Rounds {
-		for side, l := range []*storedLog{b.small, b.base} {
-			cpu, err := startTwice(ctx, l)
-			if err != nil {
-				return err
-			}
-			for i := range afters {
-				seconds[i][side] = append(seconds[i][side], cpu[i].Seconds())
-			}
-		}
+	cpu, err := Start(ctx, t.Server)
+	if err == nil {
+		t.Record("start "+afterKill, ReadyCPU.Time(cpu))
 	}
-	for i, after := range afters {
-		relay, base := harness.Median(seconds[i][0]), harness.Median(seconds[i][1])
-		b.sheet.Add(name, "CPU "+after+", relay / base", "%.2f / %.2f s, ratio %.3f", relay, base, relay/base)
-	}
-	return nil
+	return err
 }
 
-// startTwice returns the CPU time until ready after a stop, and after a kill.
-func startTwice(ctx context.Context, l *storedLog) (cpu [len(afters)]time.Duration, _ error) {
-	if err := l.start(ctx); err != nil {
-		return cpu, err
-	}
-	cpu[0] = l.readyCPU
-	if err := l.kill(ctx, l.tailBytes()); err != nil {
-		return cpu, err
-	}
-	if err := l.start(ctx); err != nil {
-		return cpu, err
-	}
-	cpu[1] = l.readyCPU
-	return cpu, l.stop()
-}
-
-// compareSizes adds the cost of the window after a start. Both relays idle through
-// their windows side by side, and are left running.
-func (b *bench) compareSizes(ctx context.Context) error {
-	logs := []*storedLog{b.small, b.large}
-	for _, after := range afters {
-		for _, l := range logs {
-			if l.relay != nil {
-				if err := l.kill(ctx, b.small.tailBytes()); err != nil {
+// bothSizes returns the load in which both relays idle through their windows side by side. The
+// load afterStop ends with the kill that afterKill follows.
+func (b *bench) bothSizes(after string) runner.Load {
+	return runner.Load{
+		Name: after, Once: true, Keep: runner.Always,
+		Servers: []server.Spec{
+			WhenFull(b.small.relays[0].Named("small"), b.small.full), WhenFull(b.large.relays[0].Named("large"), b.large.full),
+		},
+		Open: func(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+			end := time.Now().Add(b.Window)
+			t.Defer(func() error {
+				if after == afterStop {
+					return b.kill(ctx, t.Server)
+				}
+				return Stop(t.Server)
+			})
+			ready, err := AwaitReady(ctx, t.Server)
+			return func(ctx context.Context) error {
+				err := recordUsage(ctx, t, after, ready, end)
+				if err != nil || after == afterStop || t.Spec.Name == "small" {
 					return err
 				}
-			}
-		}
-		for _, l := range logs {
-			if err := l.start(ctx); err != nil {
-				return err
-			}
-		}
-		small, err := b.usage(ctx, b.small)
-		if err != nil {
-			return err
-		}
-		large, err := b.usage(ctx, b.large)
-		if err != nil {
-			return err
-		}
-		name := fmt.Sprintf("%s / %s, %s", units.FormatSize(b.Large), units.FormatSize(b.Small), after)
-		for i, f := range large {
-			b.sheet.Add(name, f.name, "%.2f / %.2f %s, ratio %.3f", f.value, small[i].value, f.unit, f.value/small[i].value)
-		}
+				b.large.recordSpace(t)
+				return lookUpSamples(t, b.large.Samples)
+			}, err
+		},
 	}
+}
+
+// recordUsage waits for the end of a relay's window, and records what it has used.
+func recordUsage(ctx context.Context, t *runner.Trial, name string, ready time.Duration, end time.Time) error {
+	if err := client.Pause(ctx, time.Until(end)); err != nil {
+		return err
+	}
+	cpu, cpuErr := t.Server.CPUTime()
+	resident, peak, memoryErr := t.Server.Memory()
+	heap, heapErr := t.Server.LiveHeap()
+	if err := errors.Join(cpuErr, memoryErr, heapErr); err != nil {
+		return err
+	}
+	t.Record(name, ReadyCPU.Time(ready), windowCPU.Time(cpu),
+		results.Memory.Of(float64(resident)), peakMemory.Of(float64(peak)), LiveHeap.Of(heap))
 	return nil
-}
-
-type figure struct {
-	name, unit string
-	value      float64
-}
-
-// usage waits for the end of the running relay's window.
-func (b *bench) usage(ctx context.Context, l *storedLog) ([]figure, error) {
-	if err := client.Pause(ctx, time.Until(l.started.Add(b.Window))); err != nil {
-		return nil, err
-	}
-	cpu, cpuErr := load.CPUTime(l.relay.PID())
-	resident, peak, memoryErr := l.relay.Memory()
-	collectErr := errors.Join(l.relay.Collect(), l.relay.Collect()) // the second empties the pools
-	heap, heapErr := l.relay.Metric("go_memstats_heap_alloc_bytes")
-	return []figure{
-		{"CPU until ready", "s", l.readyCPU.Seconds()},
-		{fmt.Sprintf("CPU of the first %g s", b.Window.Seconds()), "s", cpu.Seconds()},
-		{"resident memory then", "MiB", float64(resident) / (1 << 20)},
-		{"peak resident memory", "MiB", float64(peak) / (1 << 20)},
-		{"live heap", "MiB", heap / (1 << 20)},
-	}, errors.Join(cpuErr, memoryErr, collectErr, heapErr)
 }

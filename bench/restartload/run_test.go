@@ -1,12 +1,13 @@
 package restartload
 
 import (
-	"io"
 	"os"
-	"regexp"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
@@ -17,13 +18,35 @@ func TestMain(m *testing.M) {
 
 func TestReportsEveryRowAndReusesItsLogs(t *testing.T) {
 	o := Quick
-	o.Base, o.Dir = testrelay.Spawn, t.TempDir()
-	for _, want := range []int{13, 12} { // kept logs give no figure for ingest
-		var out strings.Builder
-		err := o.Run(t.Context(), testrelay.Spawn, &out, io.Discard)
-		ratios := regexp.MustCompile(`ratio \d+\.\d+ `).FindAllString(out.String(), -1)
-		if err != nil || len(ratios) != want || strings.Count(out.String(), " ms for ") != len(sparseEvents) {
-			t.Fatalf("want %d ratios: %v\n%s", want, err, &out)
+	o.Base, o.Dir = os.Args[0], t.TempDir()
+	for _, filled := range []int{3, 0} { // kept logs give no figure for ingest
+		b, err := o.Benchmark()
+		if err != nil {
+			t.Fatal(err)
 		}
+		run, err := runner.Run(t.Context(), b, runner.Options{Options: server.Options{Relay: os.Args[0], Env: []string{testrelay.Environ()}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		page := run.Markdown()
+		for row, want := range map[string]int{
+			"| filling ": filled, "| start after ": 4, "| live heap against small |": 1,
+			"| sessions from ": 1, "| a session with ": len(sparseEvents), "| the large log ": 1,
+		} {
+			if got := strings.Count(page, row); got != want {
+				t.Errorf("%d rows have %q, want %d:\n%s", got, row, want, page)
+			}
+		}
+	}
+}
+
+func TestRefusesALogThatWasNotFilled(t *testing.T) {
+	o := Quick
+	o.Dir = t.TempDir()
+	if err := os.Mkdir(filepath.Join(o.Dir, "large-2MiB"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := o.Benchmark(); err == nil || !strings.Contains(err.Error(), "left from another run") {
+		t.Errorf("got %v", err)
 	}
 }

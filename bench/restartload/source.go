@@ -9,8 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 )
 
@@ -98,7 +97,7 @@ func (s *source) note(text []byte) error {
 
 // feed posts the same events to each relay until the source has produced that many
 // bytes. The next chunk is generated meanwhile.
-func (s *source) feed(ctx context.Context, total int64, relays ...*harness.Relay) error {
+func (s *source) feed(ctx context.Context, total int64, relays ...*server.Server) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	chunks := make(chan [][]byte, 1)
@@ -123,25 +122,10 @@ func (s *source) feed(ctx context.Context, total int64, relays ...*harness.Relay
 	for chunk := range chunks {
 		slices.Reverse(order)
 		for _, relay := range order {
-			if err := post(ctx, relay, chunk); err != nil {
+			if _, err := Post(ctx, relay, chunk, 1); err != nil {
 				cancel(err)
 			}
 		}
 	}
 	return context.Cause(ctx)
-}
-
-func post(ctx context.Context, relay *harness.Relay, bodies [][]byte) error {
-	out, err := load.Ingest(ctx, load.IngestLoad{
-		Addr: relay.Addr, Conns: 1, Requests: len(bodies),
-		Body: func(dst []byte, i int) []byte {
-			dst = fmt.Appendf(dst, "POST /events HTTP/1.1\r\nHost: 127.0.0.1\r\nAEP-Version: 0.1\r\n"+
-				"Content-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n", len(bodies[i]))
-			return append(dst, bodies[i]...)
-		},
-	})
-	if err == nil && out.Failed > 0 {
-		err = fmt.Errorf("%d requests were refused", out.Failed)
-	}
-	return err
 }

@@ -12,22 +12,47 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/restartload"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 )
 
-// compressionOffers are the header fields that browsers send.
-const compressionOffers = "\r\nAccept-Encoding: gzip\r\nSec-WebSocket-Extensions: permessage-deflate; client_max_window_bits\r\n"
+const (
+	// compressionOffers are the header fields that browsers send.
+	compressionOffers = "\r\nAccept-Encoding: gzip\r\nSec-WebSocket-Extensions: permessage-deflate; client_max_window_bits\r\n"
+
+	costTimeout  = time.Minute
+	manySessions = "AEP_MAX_SESSIONS=20000"
+	burstEvents  = 32
+	// minBursts and maxBursts bound the length of a round.
+	minBursts, maxBursts = 4, 16
+)
+
+var (
+	bytesPerDelivery = results.Measure{Name: "bytes per delivery", Unit: results.Bytes}
+	audienceMeasures = []results.Measure{bytesPerDelivery, results.CPUPerDelivery}
+)
+
+// demoEvents returns the same events each time. A template's would compress unrealistically well.
+func demoEvents() (*fleet.Fleet, error) {
+	return fleet.New(fleet.Config{Seed: 1, Agents: 20, Rate: 200, Start: time.Now()})
+}
+
+var errDemoEnded = errors.New("the demo has no more events")
+
+// stopChecked makes a trial fail if its relay logs an error or does not shut down cleanly.
+func stopChecked(t *runner.Trial) { t.Defer(func() error { return restartload.Stop(t.Server) }) }
 
 // audience is a relay with a publisher and equal consumers that offer
 // compression. Only the witness decompresses: thousands of inflaters would take
 // the machine from the relay. Owned by one goroutine.
 type audience struct {
-	mode   string
 	kind   load.Kind
 	cursor string // that all but the witness subscribe with, "" for none
-	relay  *harness.Relay
+	relay  *server.Server
 
 	events    *fleet.Fleet
 	publisher net.Conn
@@ -37,14 +62,19 @@ type audience struct {
 	buf       [256 << 10]byte
 }
 
-// open connects the publisher and the witness.
-func (a *audience) open(ctx context.Context) (err error) {
+// open connects the publisher and the witness, for the length of a trial.
+func (a *audience) open(ctx context.Context, t *runner.Trial) (err error) {
+	a.relay = t.Server
 	ctx, a.hangUp = context.WithCancel(ctx)
-	if a.events, err = fleet.New(fleet.Config{Seed: 1, Agents: 20, Rate: 200, Start: time.Now()}); err != nil {
+	stopChecked(t)
+	t.Close(a.close)
+	a.events, err = demoEvents()
+	if err != nil {
 		return err
 	}
 	p := sluiceTarget{}.publisher(nil, false)
-	if a.publisher, err = a.dial(p.Request, p.After, p.Ready); err != nil {
+	a.publisher, err = a.dial(p.Request, p.After, p.Ready)
+	if err != nil {
 		return err
 	}
 	if a.kind == load.SSE {
@@ -86,7 +116,7 @@ func (a *audience) watchSocket(ctx context.Context) error {
 
 // await reads until the witness has received the texts, in order.
 func (a *audience) await(texts ...[]byte) error {
-	defer time.AfterFunc(loadTimeout, a.hangUp).Stop()
+	defer time.AfterFunc(costTimeout, a.hangUp).Stop()
 	for len(texts) > 0 {
 		got, err := a.witness()
 		if err != nil {
@@ -101,7 +131,7 @@ func (a *audience) await(texts ...[]byte) error {
 
 // dial performs a handshake as load.Class describes it.
 func (a *audience) dial(request, after []byte, ready string) (net.Conn, error) {
-	c, err := net.DialTimeout("tcp", a.relay.Addr, loadTimeout)
+	c, err := net.DialTimeout("tcp", a.relay.Addr, costTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +143,7 @@ func (a *audience) dial(request, after []byte, ready string) (net.Conn, error) {
 
 // exchange sends request and reads until the reply contains want.
 func (a *audience) exchange(c net.Conn, request []byte, want string) error {
-	_ = c.SetDeadline(time.Now().Add(loadTimeout))
+	_ = c.SetDeadline(time.Now().Add(costTimeout))
 	_, err := c.Write(request)
 	for have, n := 0, 0; err == nil && !bytes.Contains(a.buf[:have], []byte(want)); have += n {
 		n, err = c.Read(a.buf[have:])
@@ -129,7 +159,7 @@ func (a *audience) grow(size int) (float64, error) {
 	request := bytes.Replace(class.Request, []byte("\r\n"), []byte(compressionOffers), 1)
 	request = bytes.Replace(request, []byte("/stream?"), []byte("/stream?compress=1&"), 1)
 	added := size - 1 - len(a.counters)
-	before, err := heapOf(a.relay)
+	before, err := a.relay.LiveHeap()
 	if err != nil {
 		return 0, err
 	}
@@ -143,49 +173,32 @@ func (a *audience) grow(size int) (float64, error) {
 	if _, err := a.deliver(burstEvents); err != nil { // include what the first events allocate
 		return 0, err
 	}
-	after, err := heapOf(a.relay)
+	after, err := a.relay.LiveHeap()
 	return (after - before) / float64(added), err
 }
 
-// heapOf returns the bytes that a relay has in use.
-func heapOf(relay *harness.Relay) (float64, error) {
-	if err := errors.Join(relay.Collect(), relay.Collect()); err != nil { // the second empties the pools
-		return 0, err
-	}
-	return relay.Metric("go_memstats_heap_alloc_bytes")
-}
-
-// keepAlive sends a pong on each WebSocket that does not answer pings.
-func (a *audience) keepAlive() error {
-	pong := []byte("\x8a\x80\x00\x00\x00\x00")
-	sockets := []net.Conn{a.publisher}
-	if a.kind == load.WebSocket {
-		sockets = append(sockets, a.counters...)
-	}
-	for _, c := range sockets {
-		if err := a.exchange(c, pong, ""); err != nil {
-			return err
-		}
-	}
-	_, err := a.deliver(1) // keeps the cost of the pongs out of the next measurement
-	return err
-}
-
-// measure returns the relay's CPU time and the bytes received, per delivery.
-func (a *audience) measure(bursts, events int) (micros, size float64, err error) {
-	received := 0
-	cpu, err := harness.CPUDuring(a.relay.PID(), func() error {
-		for range bursts {
-			n, err := a.deliver(events)
-			if err != nil {
-				return err
+// play returns the Play that delivers some bursts of that many events. A disturbed round is not
+// repeated, because the other relays would then get other events.
+func (a *audience) play(t *runner.Trial, name string, bursts, events int) runner.Play {
+	return func(context.Context) error {
+		defer t.Profile(name + " " + t.Spec.Name)()
+		received := 0
+		cpu, err := a.relay.CPUDuring(func() error {
+			for range bursts {
+				n, err := a.deliver(events)
+				if err != nil {
+					return err
+				}
+				received += n
 			}
-			received += n
+			return nil
+		})
+		if err == nil {
+			sent, counters := float64(bursts*events), float64(len(a.counters))
+			t.Record(name, bytesPerDelivery.Of(float64(received)/sent/counters), results.CPUPerDelivery.Of(float64(cpu)/sent/(counters+1)))
 		}
-		return nil
-	})
-	sent, counters := float64(bursts*events), float64(len(a.counters))
-	return cpu.Seconds() * 1e6 / sent / (counters + 1), float64(received) / sent / counters, err
+		return err
+	}
 }
 
 // deliver publishes events in one write, waits until the witness has them, and
@@ -196,14 +209,14 @@ func (a *audience) deliver(events int) (received int, err error) {
 	for range events {
 		e, ok := a.events.Next()
 		if !ok {
-			return 0, errors.New("the demo has no more events")
+			return 0, errDemoEnded
 		}
-		frames, texts = append(frames, message(string(e.Text))...), append(texts, e.Text)
+		frames, texts = load.AppendMessage(frames, e.Text), append(texts, e.Text)
 	}
 	if err := errors.Join(a.exchange(a.publisher, frames, ""), a.await(texts...)); err != nil {
 		return 0, err
 	}
-	deadline := time.Now().Add(loadTimeout)
+	deadline := time.Now().Add(costTimeout)
 	for _, c := range a.counters {
 		_ = c.SetReadDeadline(deadline)
 		n, err := c.Read(a.buf[:])
@@ -215,7 +228,7 @@ func (a *audience) deliver(events int) (received int, err error) {
 	return received, nil
 }
 
-func (a *audience) close() error {
+func (a *audience) close() {
 	a.hangUp()
 	for _, c := range append(a.counters, a.publisher) {
 		if tcp, ok := c.(*net.TCPConn); ok {
@@ -223,5 +236,4 @@ func (a *audience) close() error {
 			_ = tcp.Close()
 		}
 	}
-	return a.relay.CloseChecked()
 }

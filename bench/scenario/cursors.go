@@ -2,12 +2,13 @@ package scenario
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/restartload"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // CursorCost compares fan-out to consumers with and without cursors.
@@ -19,49 +20,38 @@ var (
 	QuickCursorCost    = CursorCost{Rounds: 1, Consumers: 4}
 )
 
-// WithRounds returns a copy of c that runs n times.
-func (c CursorCost) WithRounds(n int) CursorCost {
-	c.Rounds = n
-	return c
-}
-
-// Run writes a Markdown report to out and logs each row to progress.
-func (c CursorCost) Run(ctx context.Context, launch harness.Launcher, out, progress io.Writer) error {
-	sheet := &harness.Sheet{Progress: progress}
+// Benchmark returns the benchmark "cursors".
+func (c CursorCost) Benchmark() runner.Benchmark {
+	b := runner.Benchmark{Rounds: c.Rounds, Layout: results.Layout{
+		Name: "cursors", Title: "Cost of cursors",
+		Method: fmt.Sprintf("Three relays with a history take turns to deliver the same events of the demo to %d consumers.\n"+
+			"The control is a second relay without cursors, and shows the noise.", c.Consumers),
+		Tables: []results.Table{{Ratios: audienceMeasures, Against: results.Key{Server: "plain"}}},
+	}}
 	for _, kind := range []load.Kind{load.WebSocket, load.SSE} {
 		for _, compress := range []string{"off", "auto"} {
-			if err := c.compare(ctx, launch, kind, compress, sheet); err != nil {
-				return fmt.Errorf("%v: %w", kind, err)
-			}
+			b.Loads = append(b.Loads, c.load(kind, compress, 1), c.load(kind, compress, burstEvents))
 		}
 	}
-	return sheet.WriteReport(out, "Cost of cursors", fmt.Sprintf(
-		"Three relays with a history take turns to deliver the same events of the\n"+
-			"demo to %d consumers. The control is a second relay without cursors, and shows the noise.\n"+
-			"CPU ratios are medians of %d rounds, with their range. Client and relays share the machine.",
-		c.Consumers, c.Rounds))
+	return b
 }
 
-func (c CursorCost) compare(ctx context.Context, launch harness.Launcher, kind load.Kind, compress string, sheet *harness.Sheet) (err error) {
-	sides := []*audience{{mode: "plain"}, {mode: "cursor", cursor: "now"}, {mode: "control"}}
-	for _, a := range sides {
-		a.kind = kind
-		if a.relay, err = launch.Start(historySize, "SLUICE_HISTORY_SYNC=off", "SLUICE_COMPRESS="+compress); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, a.close()) }()
-		if err := a.open(ctx); err != nil {
-			return err
-		}
-		if _, err := a.grow(c.Consumers); err != nil {
-			return err
-		}
+func (c CursorCost) load(kind load.Kind, compress string, events int) runner.Load {
+	name := fmt.Sprintf("%v, compression %s, %d at a time", kind, compress, events)
+	relay := server.Sluice(historySize, restartload.NoSync, "SLUICE_COMPRESS="+compress)
+	return runner.Load{
+		Name: name, Servers: []server.Spec{relay.Named("plain"), relay.Named("cursor"), relay.Named("control")},
+		Keep: runner.Always, WarmUp: 1,
+		Open: func(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+			a := &audience{kind: kind}
+			if t.Spec.Name == "cursor" {
+				a.cursor = "now"
+			}
+			if err := a.open(ctx, t); err != nil {
+				return nil, err
+			}
+			_, err := a.grow(c.Consumers)
+			return a.play(t, name, minBursts, events), err
+		},
 	}
-	for _, events := range []int{1, burstEvents} {
-		name := fmt.Sprintf("%v, compression %s, %d at a time", kind, compress, events)
-		if err := compareAudiences(sides, c.Rounds, minBursts, events, sheet, name); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -4,111 +4,104 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
-	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/bench/restartload"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/lib/units"
-	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // FullLog measures starting on a full SQLite log, and reading from it.
 type FullLog struct {
-	Bytes   int64            // SLUICE_HISTORY
-	Dir     string           // keeps the log for later runs; "" for a temporary one
-	Base    harness.Launcher // of a relay without an index; may be nil
-	Readers int              // that catch up at once
-	Window  time.Duration    // of a round of live events
+	Bytes   int64         // SLUICE_HISTORY
+	Dir     string        // keeps the log for later runs; "" for a temporary one
+	Base    string        // the path of an earlier build, or ""
+	Readers int           // that catch up at once
+	Window  time.Duration // of a round of live events
 }
 
-func (h HistoryCost) fullLog(ctx context.Context, launch harness.Launcher, sheet *harness.Sheet) (err error) {
-	if h.Log.Dir == "" {
-		if h.Log.Dir, err = os.MkdirTemp("", "sluicebench"); err != nil {
-			return err
-		}
-		defer func(dir string) { err = errors.Join(err, os.RemoveAll(dir)) }(h.Log.Dir)
+var (
+	heapShareOfLog  = results.Measure{Name: "heap, of the log's size", Unit: results.Share}
+	indexShareOfLog = results.Measure{Name: "index and summaries, of the log's size", Unit: results.Share}
+)
+
+// The loads on the full log.
+const (
+	logStart, logContents       = "start", "the log"
+	logLookups                  = "sessions from all over the log"
+	fromBuffers, fromLog        = "buffers", "log"
+	withoutReaders, withReaders = "no readers", "with readers"
+)
+
+func (l FullLog) tables() []results.Table {
+	return []results.Table{
+		{
+			Title: "Starting on the full log", Loads: []string{logStart},
+			Ratios: []results.Measure{restartload.ReadyCPU, restartload.LiveHeap}, Against: results.Key{Server: "base"},
+		},
+		{Title: "The full log", Note: "The size of the index is the relay's estimate.", Loads: []string{logContents}},
+		{Title: "The last 100 events of a session", Loads: []string{logLookups}},
+		{
+			Title: "Catching up, unfiltered", Loads: []string{fromBuffers, fromLog},
+			Ratios: []results.Measure{results.EventsPerSecond, results.CPUPerEvent}, Against: results.Key{Load: fromBuffers},
+		},
+		{
+			Title: "Live delivery", Note: fmt.Sprintf("To %d consumers, while as many readers catch up from the log, or none.", l.Readers),
+			Loads: []string{withoutReaders, withReaders}, Ratios: []results.Measure{results.P99}, Against: results.Key{Load: withoutReaders},
+		},
 	}
-	h.Log.Dir = filepath.Join(h.Log.Dir, units.FormatSize(h.Log.Bytes))
-	if _, err := os.Stat(h.Log.Dir); errors.Is(err, os.ErrNotExist) {
-		sheet.Logf("filling a log in %s", h.Log.Dir)
-		fill := func(r *harness.Relay) error { return h.fill(ctx, r) }
-		// One request at a time goes faster on one thread.
-		if err := h.Log.serve(ctx, launch, fill, "SLUICE_HISTORY_SYNC=off", "GOMAXPROCS=1"); err != nil {
-			return errors.Join(err, os.RemoveAll(h.Log.Dir)) // a later run would take it for full
-		}
-	}
-	if err := h.starts(ctx, launch, sheet); err != nil {
-		return err
-	}
-	return h.Log.serve(ctx, launch, func(r *harness.Relay) error {
-		index, err := r.Metric("sluice_index_bytes")
-		if err != nil {
-			return err
-		}
-		sheet.Add("start", "index and summaries in % of the log's size, by the relay's estimate", "%.2f", 100*index/float64(h.Log.Bytes))
-		return errors.Join(lookUpSessions(ctx, r, sheet), h.catchUp(ctx, r, sheet), h.disturb(ctx, r, sheet))
-	})
 }
 
-// serve calls f once a new relay has read the log back.
-func (l FullLog) serve(ctx context.Context, launch harness.Launcher, f func(*harness.Relay) error, env ...string) (err error) {
-	relay, err := launch.Start(append(env, "SLUICE_DATA="+l.Dir, "SLUICE_HISTORY="+units.FormatSize(l.Bytes))...)
-	if err != nil {
-		return err
+// loads returns the loads on a log in dir.
+func (l FullLog) loads(dir string) []runner.Load {
+	log := restartload.Log{Dir: filepath.Join(dir, units.FormatSize(l.Bytes)), Bytes: l.Bytes}
+	relays := []server.Spec{restartload.WhenFull(log.Relay(), log.Exists)}
+	if l.Base != "" {
+		relays = append(relays, restartload.Base(relays[0], l.Base))
 	}
-	defer func() { err = errors.Join(err, relay.CloseChecked()) }()
-	for len(relay.Problems()) == 0 {
-		res, err := relaytest.Get(relay.Addr, "/readyz", loadTimeout)
-		if err == nil && res.Status == http.StatusOK {
-			return f(relay)
-		}
-		if err := errors.Join(err, client.Pause(ctx, 50*time.Millisecond)); err != nil {
-			return err
-		}
+	return []runner.Load{
+		fillLog(log), restartload.Starts(logStart, relays, l.recordStart),
+		{Name: "reading the log", Servers: relays[:1], Keep: runner.Always, WarmUp: 1, Open: l.openReads},
 	}
-	return ErrFailed
 }
 
-// fill posts as much text as the log may hold. With one publisher, each request
-// is a batch.
-func (h HistoryCost) fill(ctx context.Context, relay *harness.Relay) error {
-	const lines = 3
-	source, err := fleet.New(fleet.Config{Seed: 1, Agents: 20, Rate: 200, Start: time.Now()})
-	headBytes := int64(len(appendPostHead(nil, lines, 1000)))
-	for left := h.Log.Bytes; err == nil && left > 0; {
-		var out load.IngestOutcome
-		h.Events = lines * int(min(left>>12+1, 1000))
-		_, out, err = h.post(ctx, relay, source, Load{Lines: lines, Conns: 1})
-		left -= out.Bytes - out.Requests*headBytes
+// fillLog returns the load that posts as much text as a log may hold, unless the log exists. The
+// log gets its name when it is full, so that no later run takes a part for the whole.
+func fillLog(log restartload.Log) runner.Load {
+	const lines = 3 // with one publisher, each request is a batch
+	part := restartload.Log{Dir: fmt.Sprint(log.Dir, ".part", os.Getpid()), Bytes: log.Bytes}
+	return runner.Load{
+		Name: "filling the log", Once: true,
+		Servers: []server.Spec{part.Relay(restartload.NoSync, "GOMAXPROCS=1")}, // one request at a time is faster on one thread
+		Skip:    func(string, int) bool { return log.Exists() },
+		Open: runner.EachRound(func(ctx context.Context, t *runner.Trial) error {
+			t.Logf("filling a log in %s", log.Dir)
+			t.Defer(func() error { return os.RemoveAll(part.Dir) })
+			source, err := demoEvents()
+			if err == nil {
+				_, err = restartload.AwaitReady(ctx, t.Server)
+			}
+			for left := log.Bytes; err == nil && left > 0; {
+				var p demoPost
+				p, err = postDemo(ctx, t.Server, source, int(min(left>>12+1, 1000)), lines, 1)
+				left -= p.bytes
+			}
+			if err := errors.Join(err, restartload.Stop(t.Server)); err != nil {
+				return err
+			}
+			return os.Rename(part.Dir, log.Dir)
+		}),
+	}
+}
+
+func (l FullLog) recordStart(_ context.Context, t *runner.Trial, cpu time.Duration) error {
+	heap, err := t.Server.LiveHeap()
+	if err == nil {
+		t.Record(logStart, restartload.ReadyCPU.Time(cpu), restartload.LiveHeap.Of(heap), heapShareOfLog.Of(heap/float64(l.Bytes)))
 	}
 	return err
-}
-
-// starts compares the CPU time until ready, and the heap then, with the base's.
-func (h HistoryCost) starts(ctx context.Context, launch harness.Launcher, sheet *harness.Sheet) error {
-	if h.Log.Base == nil {
-		sheet.Add("start", "CPU and heap against the base", "not measured: no base")
-		return nil
-	}
-	var heaps pairFigures
-	seconds, err := h.alternate(func(side int) (seconds float64, err error) {
-		err = h.Log.serve(ctx, []harness.Launcher{h.Log.Base, launch}[side], func(r *harness.Relay) error {
-			cpu, cpuErr := load.CPUTime(r.PID())
-			heap, err := heapOf(r)
-			seconds, heaps[side] = cpu.Seconds(), append(heaps[side], 100*heap/float64(h.Log.Bytes))
-			return errors.Join(cpuErr, err)
-		})
-		return seconds, err
-	})
-	if err != nil {
-		return fmt.Errorf("start: %w", err)
-	}
-	sheet.Add("start", "CPU until ready, relay / base", "%s", seconds.format("%.2f / %.2f s, ratio %s", quotient))
-	sheet.Add("start", "whole heap in % of the log's size, relay - base", "%s", heaps.warm().format("%.2f - %.2f, difference %s", difference))
-	return nil
 }

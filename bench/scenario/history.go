@@ -2,14 +2,14 @@ package scenario
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"os"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/restartload"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 )
@@ -34,214 +34,137 @@ var (
 	QuickHistoryCost    = HistoryCost{Rounds: 1, Events: 400, Consumers: 10, Log: FullLog{Bytes: 1 << 20, Readers: 2, Window: 50 * time.Millisecond}}
 )
 
-// WithRounds returns a copy of h that runs n times.
-func (h HistoryCost) WithRounds(n int) HistoryCost {
-	h.Rounds = n
-	return h
-}
+// The servers of ingest and fan-out.
+const (
+	withoutHistory, withHistory = "no history", "history"
+	clusterNode                 = "cluster node"
+)
 
-// Run writes a Markdown report to out and logs each row to progress.
-func (h HistoryCost) Run(ctx context.Context, launch harness.Launcher, out, progress io.Writer) error {
-	sheet := &harness.Sheet{Progress: progress}
-	method := fmt.Sprintf("Medians of %d rounds, with their range; all processes share the machine.\n"+
-		"The full log is %s of the demo's events in batches of three, in SQLite and in the page cache.",
-		h.Rounds, units.FormatSize(h.Log.Bytes))
-	if !h.OnlyLog {
-		if err := h.writes(ctx, launch, sheet); err != nil {
-			return err
-		}
-		method += fmt.Sprintf("\nFor ingest and fan-out, two relays take turns on the same events. Ingest has %s.\n"+
-			"Fan-out goes to %d WebSockets of one node with one NATS server, whose CPU time is not counted.", historySize, h.Consumers)
-	}
-	if err := h.fullLog(ctx, launch, sheet); err != nil {
-		return fmt.Errorf("full log: %w", err)
-	}
-	return sheet.WriteReport(out, "Cost of history", method)
-}
-
-// writes adds the rows for ingest and fan-out.
-func (h HistoryCost) writes(ctx context.Context, launch harness.Launcher, sheet *harness.Sheet) error {
-	err := withRelayPair(launch, historySize, func(relays relayPair) error { return h.ingest(ctx, relays, sheet) })
+// Benchmark returns the benchmark "history".
+func (h HistoryCost) Benchmark() (runner.Benchmark, error) {
+	dir, remove, err := restartload.Directory(h.Log.Dir)
 	if err != nil {
-		return fmt.Errorf("ingest: %w", err)
+		return runner.Benchmark{}, err
 	}
-	if h.NATS == "" {
-		sheet.Add("fan-out", "cluster / alone", "not measured: no NATS server")
-	} else if err := h.cluster(ctx, launch, sheet); err != nil {
-		return fmt.Errorf("fan-out: %w", err)
-	}
-	return nil
-}
-
-// relayPair is a relay without a log and one with a log, the sides 0 and 1.
-type relayPair [2]*harness.Relay
-
-func withRelayPair(launch harness.Launcher, setting string, f func(relayPair) error) (err error) {
-	var relays relayPair
-	for side, env := range [][]string{nil, {setting}} {
-		if relays[side], err = launch.Start(append(env, "AEP_MAX_SESSIONS=20000")...); err != nil {
-			return err
+	without := results.Key{Server: withoutHistory}
+	b := runner.Benchmark{Rounds: h.Rounds, Close: remove, Layout: results.Layout{
+		Name: "history", Title: "Cost of history",
+		Method: fmt.Sprintf("The full log is %s of the demo's events in batches of three, in SQLite and in the page cache.",
+			units.FormatSize(h.Log.Bytes)),
+		Tables: append([]results.Table{{
+			Title: "Ingest", Note: "Two relays take turns on the same events. One has " + historySize + ".",
+			Loads: []string{"*, publishers: *"}, Ratios: []results.Measure{results.CPUPerEvent, results.EventsPerSecond}, Against: without,
+		}, {
+			Title: "Fan-out in a cluster", Note: fmt.Sprintf("To %d WebSockets. The CPU time of the one NATS server is not counted.", h.Consumers),
+			Loads: []string{"fan-out, *"}, Ratios: []results.Measure{results.CPUPerDelivery}, Against: without,
+		}}, h.Log.tables()...),
+	}}
+	if !h.OnlyLog {
+		// Alone, each request pays for a sync. A request for each event takes much longer.
+		b.Loads = append(b.Loads, h.ingest(h.Events, 100, 1), h.ingest(h.Events, 100, 16), h.ingest(h.Events/4, 1, 200))
+		if h.NATS == "" {
+			b.Method += " Fan-out in a cluster was not measured, because it needs `--nats`."
+		} else {
+			b.Loads = append(b.Loads, h.fanOut(1), h.fanOut(burstEvents))
 		}
-		defer func() { err = errors.Join(err, relays[side].CloseChecked()) }()
 	}
-	return f(relays)
+	b.Loads = append(b.Loads, h.Log.loads(dir)...)
+	return b, nil
 }
 
-// pairFigures holds one figure for each side and round.
-type pairFigures [2][]float64
-
-// format returns both medians, and the spread of compare over the rounds.
-func (p pairFigures) format(layout string, compare func(with, without float64) float64) string {
-	var rounds []float64
-	for i := range p[0] {
-		rounds = append(rounds, compare(p[1][i], p[0][i]))
-	}
-	return fmt.Sprintf(layout, harness.Median(p[1]), harness.Median(p[0]), harness.Spread(rounds))
-}
-
-// warm leaves out the warm-up of figures that were collected beside alternate's.
-func (p pairFigures) warm() pairFigures { return pairFigures{p[0][1:], p[1][1:]} }
-
-func quotient(a, b float64) float64   { return a / b }
-func difference(a, b float64) float64 { return a - b }
-
-// alternate measures both sides in each round, after a round of warm-up.
-func (h HistoryCost) alternate(measure func(side int) (float64, error)) (p pairFigures, err error) {
-	for round := range h.Rounds + 1 {
-		for _, side := range []int{round % 2, 1 - round%2} {
-			figure, err := measure(side)
+// ingest returns the load that posts that many events in each round, lines in a request.
+func (h HistoryCost) ingest(events, lines, conns int) runner.Load {
+	name := fmt.Sprintf("%d in a request, publishers: %d", lines, conns)
+	return runner.Load{
+		Name: name, Keep: runner.Always, WarmUp: 1,
+		Servers: []server.Spec{server.Sluice(manySessions).Named(withoutHistory), server.Sluice(manySessions, historySize).Named(withHistory)},
+		Open: func(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+			stopChecked(t)
+			source, err := demoEvents()
 			if err != nil {
-				return p, err
+				return nil, err
 			}
-			if round > 0 {
-				p[side] = append(p[side], figure)
-			}
-		}
+			_, err = postDemo(ctx, t.Server, source, h.Events/100, 100, 16) // fills the log
+			return func(ctx context.Context) error {
+				defer t.Profile(name + " " + t.Spec.Name)()
+				p, err := postDemo(ctx, t.Server, source, events/lines, lines, conns)
+				if err == nil {
+					t.Record(name, results.CPUPerEvent.Of(float64(p.cpu)/float64(events)), results.EventsPerSecond.Of(float64(events)/p.took.Seconds()))
+				}
+				return err
+			}, err
+		},
 	}
-	return p, nil
 }
 
-// ingest uses the demo, because a template's events pack unrealistically well.
-func (h HistoryCost) ingest(ctx context.Context, relays relayPair, sheet *harness.Sheet) (err error) {
-	var sources [2]*fleet.Fleet
-	for side := range sources {
-		if sources[side], err = fleet.New(fleet.Config{Seed: 1, Agents: 20, Rate: 200, Start: time.Now()}); err != nil {
-			return err
-		}
-	}
-	for _, conns := range []int{1, 16} { // alone, each request pays for a sync
-		micros, err := h.alternate(func(side int) (float64, error) {
-			cpu, _, err := h.post(ctx, relays[side], sources[side], Load{Lines: 100, Conns: conns})
-			return cpu.Seconds() * 1e6 / float64(h.Events), err
-		})
-		if err != nil {
-			return err
-		}
-		sheet.Add(fmt.Sprint("batches of 100, publishers: ", conns), "CPU per event, with history - without",
-			"%s", micros.format("%.1f - %.1f us, difference %s", difference))
-	}
-	h.Events /= 4 // a request for each takes much longer
-	rates, err := h.alternate(func(side int) (float64, error) {
-		_, out, err := h.post(ctx, relays[side], sources[side], Load{Lines: 1, Conns: 200})
-		return float64(h.Events) / out.Wall.Seconds(), err
-	})
-	if err == nil {
-		sheet.Add("single events, publishers: 200", "events per second, with history / without",
-			"%s", rates.format("%.0f / %.0f, ratio %s", quotient))
-	}
-	return err
+// demoPost is what postDemo has sent, and what that cost.
+type demoPost struct {
+	bytes     int64
+	cpu, took time.Duration
 }
 
-// post sends one round of events.
-func (h HistoryCost) post(ctx context.Context, relay *harness.Relay, source *fleet.Fleet, l Load) (cpu time.Duration, out load.IngestOutcome, err error) {
-	bodies := make([][]byte, h.Events/l.Lines)
-	for i := range len(bodies) * l.Lines {
+// postDemo posts the next events of the demo, lines in a request.
+func postDemo(ctx context.Context, relay *server.Server, source *fleet.Fleet, requests, lines, conns int) (p demoPost, err error) {
+	bodies := make([][]byte, requests)
+	for i := range requests * lines {
 		e, ok := source.Next()
 		if !ok {
-			return 0, out, errors.New("the demo has no more events")
+			return p, errDemoEnded
 		}
-		bodies[i/l.Lines] = append(append(bodies[i/l.Lines], e.Text...), '\n')
+		bodies[i/lines] = append(append(bodies[i/lines], e.Text...), '\n')
+		p.bytes += int64(len(e.Text) + 1)
 	}
-	cpu, err = harness.CPUDuring(relay.PID(), func() (err error) {
-		out, err = load.Ingest(ctx, load.IngestLoad{
-			Addr: relay.Addr, Conns: l.Conns, Requests: len(bodies),
-			Body: func(dst []byte, i int) []byte {
-				return append(appendPostHead(dst, l.Lines, len(bodies[i])), bodies[i]...)
-			},
-		})
+	p.cpu, err = relay.CPUDuring(func() (err error) {
+		p.took, err = restartload.Post(ctx, relay, bodies, conns)
 		return err
 	})
-	if err == nil && out.Failed > 0 {
-		err = fmt.Errorf("%w: %d requests were refused", ErrFailed, out.Failed)
-	}
-	return cpu, out, err
+	return p, err
 }
 
-// jetStream is the NATS server that holds a cluster's log.
-type jetStream struct {
-	nats
-	program, dir string
-}
-
-func (j jetStream) command(_ *Options, at site) (args, env []string) {
-	return []string{j.program, "--jetstream", "--store_dir", j.dir, "--addr", "127.0.0.1", "--port", fmt.Sprint(at.port)}, nil
-}
-
-func (h HistoryCost) cluster(ctx context.Context, launch harness.Launcher, sheet *harness.Sheet) (err error) {
-	dir, err := os.MkdirTemp("", "sluicebench")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	launched, err := start(ctx, nil, jetStream{program: h.NATS, dir: dir}, false, nil)
-	if err != nil {
-		return err
-	}
-	defer launched.stop()
-	return withRelayPair(launch, "SLUICE_CLUSTER=nats://"+launched.addr, func(relays relayPair) error {
-		return errors.Join(h.fanOut(ctx, relays, 1, sheet), h.fanOut(ctx, relays, burst, sheet))
-	})
-}
-
-// fanOut adds the row for events that are published batch at a time.
-func (h HistoryCost) fanOut(ctx context.Context, relays relayPair, batch int, sheet *harness.Sheet) error {
-	const batches = 6 // in a round
-	events, err := newTemplate(usual, 1)
-	if err != nil {
-		return err
-	}
-	class := load.Class{Name: "all", Count: h.Consumers, Kind: load.WebSocket}
-	sluiceTarget{}.consumer(&class, ask{kind: class.Kind})
-	var clients [2]*load.Client
-	var loads [2]load.Load
-	for side, relay := range relays {
-		if clients[side], err = load.New(load.Options{Addr: relay.Addr, Timeout: connectTimeout}); err != nil {
-			return err
+// fanOut returns the load whose events are published batch at a time.
+func (h HistoryCost) fanOut(batch int) runner.Load {
+	const batches, eventBytes = 6, 600 // in a round, and of each event
+	name := fmt.Sprintf("fan-out, %d at a time", batch)
+	node := server.Sluice(manySessions).Named(clusterNode)
+	node.Prepare = func(ctx context.Context, s *server.Server) ([]string, error) {
+		broker, err := s.StartBeside(ctx, server.Spec{Program: server.JetStream(h.NATS)}, false)
+		if err != nil {
+			return nil, err
 		}
-		defer clients[side].Close()
-		if _, err := clients[side].Connect(ctx, []load.Class{class}); err != nil {
-			return err
-		}
-		loads[side] = load.Load{
-			Publisher: sluiceTarget{}.publisher(events, false), Events: batches * batch, Window: batch, Batch: batch,
-			First: (batch - 1) * batches * (h.Rounds + 1), // after the single events
-		}
+		return []string{"SLUICE_CLUSTER=nats://" + broker.Addr}, nil
 	}
-	micros, err := h.alternate(func(side int) (float64, error) {
-		var out load.Outcome
-		cpu, err := harness.CPUDuring(relays[side].PID(), func() (err error) {
-			out, err = clients[side].Run(ctx, loads[side])
-			return err
-		})
-		loads[side].First += loads[side].Events
-		if wrong := out.Lost + out.Repeated + out.Disordered + out.Corrupt + out.ConnsLost; err == nil && wrong > 0 {
-			err = fmt.Errorf("%w: %d wrong results", ErrFailed, wrong)
+	open := func(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+		stopChecked(t)
+		events, err := newTemplate(eventBytes, 1)
+		if err != nil {
+			return nil, err
 		}
-		return cpu.Seconds() * 1e6 / float64(out.Deliveries), err
-	})
-	if err == nil {
-		sheet.Add(fmt.Sprintf("fan-out, %d at a time", batch), "CPU per delivery, cluster / alone",
-			"%s", micros.format("%.2f / %.2f us, ratio %s", quotient))
+		if _, err := restartload.AwaitReady(ctx, t.Server); err != nil {
+			return nil, err
+		}
+		consumers, err := load.New(load.Options{Addr: t.Server.Addr, Timeout: costTimeout})
+		if err != nil {
+			return nil, err
+		}
+		t.Close(func() { consumers.Close() })
+		class := load.Class{Name: "all", Count: h.Consumers, Kind: load.WebSocket}
+		sluiceTarget{}.consumer(&class, ask{kind: class.Kind})
+		_, err = consumers.Connect(ctx, []load.Class{class})
+		next := load.Load{Publisher: sluiceTarget{}.publisher(events, false), Events: batches * batch, Window: batch, Batch: batch}
+		return func(ctx context.Context) error {
+			return t.Measure(name, func() ([]results.Value, error) {
+				var out load.Outcome
+				cpu, err := t.Server.CPUDuring(func() (err error) {
+					out, err = runChecked(ctx, consumers, next)
+					return err
+				})
+				next.First += next.Events
+				return []results.Value{results.CPUPerDelivery.Of(float64(cpu) / float64(out.Deliveries))}, err
+			})
+		}, err
 	}
-	return err
+	return runner.Load{
+		Name: name, Servers: []server.Spec{server.Sluice(manySessions).Named(withoutHistory), node},
+		Keep: runner.Always, WarmUp: 1, Open: open,
+	}
 }

@@ -5,23 +5,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 )
 
 const (
-	herdPlainToken = "plain-token-of-the-benchmark"
-	herdLiveRate   = 200 // events per second
-	herdEventBytes = 300
-	herdWarmup     = 20 // events
+	herdPlainToken  = "plain-token-of-the-benchmark"
+	herdLiveRate    = 200 // events per second
+	herdEventBytes  = 300
+	herdLiveSession = "s00000" // the only session of a template
+	herdWarmup      = 20       // events
 )
 
 // TokenHerd measures how live consumers fare while a herd connects, once with a
@@ -39,81 +41,59 @@ var (
 	QuickTokenHerd    = TokenHerd{Rounds: 1, Herd: 100, Live: 5, Window: 200 * time.Millisecond}
 )
 
-// WithRounds returns a copy of h that runs n times.
-func (h TokenHerd) WithRounds(n int) TokenHerd {
-	h.Rounds = n
-	return h
-}
+var (
+	herdConnectedAfter = results.Measure{Name: "herd connected after", Unit: results.Nanos}
+	herdRelayCPU       = results.Measure{Name: "CPU time", Unit: results.Nanos}
+)
 
-// herdSide is one kind of token, with its figures by round in milliseconds.
-type herdSide struct {
-	name                string
-	herd                []load.Class
-	p99, connected, cpu []float64
-}
-
-// Run writes a Markdown report to out and logs each step to progress.
-func (h TokenHerd) Run(ctx context.Context, launch harness.Launcher, out, progress io.Writer) (err error) {
-	dir, err := os.MkdirTemp("", "sluicebench")
+// Benchmark returns the benchmark "tokens". Each round has new relays, whose caches are empty.
+func (h TokenHerd) Benchmark() (runner.Benchmark, error) {
+	distinct, key, err := h.signedHerd()
 	if err != nil {
-		return err
+		return runner.Benchmark{}, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	access := filepath.Join(dir, "access.toml")
-	plain := &herdSide{name: "plain token", herd: []load.Class{tokenClass(h.Herd, "idle", herdPlainToken)}}
-	distinct := &herdSide{name: "signed tokens"}
-	if distinct.herd, err = h.signedHerd(access); err != nil {
-		return err
+	herds := map[string][]load.Class{"plain token": {tokenClass(h.Herd, "idle", herdPlainToken)}, "signed tokens": distinct}
+	relay := server.Sluice("AEP_TOKEN=" + herdPlainToken)
+	relay.Prepare = func(_ context.Context, s *server.Server) ([]string, error) {
+		access := filepath.Join(s.Dir, "access.toml")
+		return []string{"SLUICE_ACCESS=" + access}, errors.Join(os.WriteFile(access+".pub", key, 0o600),
+			os.WriteFile(access, fmt.Appendf(nil, "[[issuer]]\nkeys = %q\n", access+".pub"), 0o600))
 	}
-	sheet, sides := harness.Sheet{Progress: progress}, []*herdSide{plain, distinct}
-	var ratios []float64
-	for round := range h.Rounds {
-		for i := range sides {
-			side := sides[(round+i)%len(sides)]
-			relay, err := launch.Start("AEP_TOKEN="+herdPlainToken, "SLUICE_ACCESS="+access) // with an empty cache
-			if err != nil {
-				return err
-			}
-			if err := errors.Join(h.measure(ctx, relay, side), relay.CloseChecked()); err != nil {
-				return fmt.Errorf("%s: %w", side.name, err)
-			}
-			sheet.Logf("round %d, %s: p99 %.2f ms", round+1, side.name, side.p99[round])
-		}
-		ratios = append(ratios, distinct.p99[round]/plain.p99[round])
-	}
-	for _, side := range sides {
-		sheet.Add(side.name, "live consumers' p99", "%.2f ms", harness.Median(side.p99))
-		sheet.Add(side.name, "herd connected after", "%.0f ms", harness.Median(side.connected))
-		sheet.Add(side.name, "relay's CPU time", "%.0f ms", harness.Median(side.cpu))
-	}
-	sheet.Add("signed / plain", "live consumers' p99", "%s", harness.Spread(ratios))
-	return sheet.WriteReport(out, "A herd with signed tokens", fmt.Sprintf(
-		"%d streams connect at once while %d consumers receive %d events per second for %v.\n"+
-			"Each signed token (Ed25519) is distinct. Medians of %d rounds; client and relay share the machine.",
-		h.Herd, h.Live, herdLiveRate, h.Window, h.Rounds))
+	return runner.Benchmark{
+		Layout: results.Layout{
+			Name: "tokens", Title: "A herd with signed tokens",
+			Method: fmt.Sprintf("%d streams connect at once while %d live consumers receive %d events per second for %v.\n"+
+				"The p99 is the live consumers'. Each signed token (Ed25519) is distinct.", h.Herd, h.Live, herdLiveRate, h.Window),
+			Tables: []results.Table{{Ratios: []results.Measure{results.P99}, Against: results.Key{Server: "plain token"}}},
+		},
+		Rounds: h.Rounds,
+		Loads: []runner.Load{{
+			Name: "herd", Servers: []server.Spec{relay.Named("plain token"), relay.Named("signed tokens")},
+			Open: runner.EachRound(func(ctx context.Context, t *runner.Trial) error { return h.measure(ctx, t, herds[t.Spec.Name]) }),
+		}},
+	}, nil
 }
 
-// signedHerd writes an access file with its key, and returns a class per token.
-func (h TokenHerd) signedHerd(access string) (herd []load.Class, err error) {
+// signedHerd returns a class for each token, and the public key that verifies them.
+func (h TokenHerd) signedHerd() (herd []load.Class, key []byte, _ error) {
 	private, public, err := signed.GenerateKey()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	signer, err := signed.NewSigner(private)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for i := range h.Herd {
 		token, err := signer.Sign(signed.Claims{
 			Subject: fmt.Sprint("user-", i), Fleet: auth.DefaultFleet, May: []string{"observe"}, Expires: time.Now().Add(24 * time.Hour),
 		})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		herd = append(herd, tokenClass(1, "idle", token))
 	}
-	return herd, errors.Join(os.WriteFile(access+".pub", public, 0o600),
-		os.WriteFile(access, fmt.Appendf(nil, "[[issuer]]\nkeys = %q\n", access+".pub"), 0o600))
+	return herd, public, nil
 }
 
 func tokenClass(count int, session, token string) load.Class {
@@ -127,21 +107,22 @@ func withBearer(request []byte, token string) []byte {
 	return bytes.Replace(request, []byte("\r\n"), []byte("\r\nAuthorization: Bearer "+token+"\r\n"), 1)
 }
 
-// measure adds one round to side.
-func (h TokenHerd) measure(ctx context.Context, relay *harness.Relay, side *herdSide) error {
-	herd, err := load.New(load.Options{Addr: relay.Addr, AllAtOnce: true, Timeout: loadTimeout})
+func (h TokenHerd) measure(ctx context.Context, t *runner.Trial, classes []load.Class) error {
+	stopChecked(t)
+	defer t.Profile("herd " + t.Spec.Name)()
+	herd, err := load.New(load.Options{Addr: t.Server.Addr, AllAtOnce: true, Timeout: costTimeout})
 	if err != nil {
 		return err
 	}
 	defer herd.Close()
 	var stats load.ConnectStats
-	var outcome load.Outcome
-	cpu, err := harness.CPUDuring(relay.PID(), func() (err error) {
+	var p99 time.Duration
+	cpu, err := t.Server.CPUDuring(func() (err error) {
 		var arriving sync.WaitGroup
 		var herdErr error
-		outcome, err = h.runLive(ctx, relay.Addr, func(begin bool) {
+		p99, err = liveP99(ctx, t.Server.Addr, h.Live, h.Window, func(begin bool) {
 			if begin {
-				arriving.Go(func() { stats, herdErr = herd.Connect(ctx, side.herd) })
+				arriving.Go(func() { stats, herdErr = herd.Connect(ctx, classes) })
 			}
 		})
 		arriving.Wait()
@@ -150,32 +131,44 @@ func (h TokenHerd) measure(ctx context.Context, relay *harness.Relay, side *herd
 	if err != nil {
 		return err
 	}
-	if stats.Consumers != h.Herd || outcome.Lost+outcome.ConnsLost > 0 {
-		return fmt.Errorf("%d of the herd connected; %d deliveries and %d live consumers were lost", stats.Consumers, outcome.Lost, outcome.ConnsLost)
+	if stats.Consumers != h.Herd {
+		return fmt.Errorf("only %d of the herd connected", stats.Consumers)
 	}
-	side.p99 = append(side.p99, 1000*outcome.Latency.Quantile(0.99).Seconds())
-	side.connected = append(side.connected, 1000*stats.Wall.Seconds())
-	side.cpu = append(side.cpu, 1000*cpu.Seconds())
+	t.Record("herd", results.P99.Time(p99), herdConnectedAfter.Time(stats.Wall), herdRelayCPU.Time(cpu))
 	return nil
 }
 
-func (h TokenHerd) runLive(ctx context.Context, addr string, onMeasure func(begin bool)) (load.Outcome, error) {
+// liveP99 delivers events to new consumers at a steady rate, and returns their latency.
+func liveP99(ctx context.Context, addr string, consumers int, window time.Duration, onMeasure func(begin bool)) (time.Duration, error) {
 	events, err := newTemplate(herdEventBytes, 1)
 	if err != nil {
-		return load.Outcome{}, err
+		return 0, err
 	}
 	live, err := load.New(load.Options{Addr: addr})
 	if err != nil {
-		return load.Outcome{}, err
+		return 0, err
 	}
 	defer live.Close()
-	if _, err := live.Connect(ctx, []load.Class{tokenClass(h.Live, relaySession, herdPlainToken)}); err != nil {
-		return load.Outcome{}, err
+	if _, err := live.Connect(ctx, []load.Class{tokenClass(consumers, herdLiveSession, herdPlainToken)}); err != nil {
+		return 0, err
 	}
 	publisher := sluiceTarget{}.publisher(events, false)
 	publisher.Request = withBearer(publisher.Request, herdPlainToken)
-	return live.Run(ctx, load.Load{
+	out, err := runChecked(ctx, live, load.Load{
 		Publisher: publisher, Rate: herdLiveRate, Warmup: herdWarmup, OnMeasure: onMeasure,
-		Events: herdWarmup + int(h.Window.Seconds()*herdLiveRate),
+		Events: herdWarmup + int(window.Seconds()*herdLiveRate),
 	})
+	if err != nil {
+		return 0, err
+	}
+	return out.Latency.Quantile(0.99), nil
+}
+
+// runChecked runs a load, and fails on any wrong delivery.
+func runChecked(ctx context.Context, c *load.Client, l load.Load) (load.Outcome, error) {
+	out, err := c.Run(ctx, l)
+	if wrong := out.Lost + out.Repeated + out.Disordered + out.Corrupt; err == nil && wrong+out.ConnsLost > 0 {
+		err = fmt.Errorf("%d deliveries were lost or wrong, and %d consumers were disconnected", wrong, out.ConnsLost)
+	}
+	return out, err
 }

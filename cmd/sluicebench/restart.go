@@ -1,15 +1,14 @@
 package main
 
 import (
-	"context"
+	"errors"
 	"fmt"
-	"io"
+	"os/exec"
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/restartload"
-	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
@@ -18,48 +17,48 @@ ingested event, and of a start after a stop and after a kill. It then compares t
 at both sizes, looks up sessions in the large log, and says how much space a team needs.
 Set TMPDIR to choose the disk. The report is written to restart.md in the --out directory.`
 
-func (a *app) restartCommand() *cli.Command {
-	return a.suite("restart", "measure starting on a full history", restartHelp,
-		func(ctx context.Context, cmd *cli.Command, out io.Writer) (err error) {
-			o := sheetOptions(cmd, restartload.Standard, restartload.Quick)
-			o.Dir, o.Base = cmd.String("data"), baseLauncher(cmd)
-			if cmd.IsSet("window") {
-				o.Window = cmd.Duration("window")
-			}
-			o.Small, err = logSize(cmd, "size", o.Small)
-			if err != nil {
-				return err
-			}
-			o.Large, err = logSize(cmd, "large-size", o.Large)
-			if err != nil {
-				return err
-			}
-			return o.Run(ctx, launcher(cmd), out, a.stderr)
+func (a *app) restartCommand() *cli.Command { return a.benchmarkCommand(restartEntry()) }
+
+func restartEntry() entry {
+	return entry{
+		name: "restart", usage: "measure starting on a full history", help: restartHelp,
+		flags: []cli.Flag{
+			&cli.StringFlag{Name: "size", Value: "1GiB", Usage: "`SIZE` of the small log"},
+			&cli.StringFlag{Name: "large-size", Value: "10GiB", Usage: "`SIZE` of the large log"},
+			&cli.DurationFlag{Name: "window", Value: restartload.Standard.Window, Usage: "count CPU time for this `DURATION` after a start"},
+			&cli.StringFlag{Name: "data", Usage: "keep the logs in `DIR`, or use those that are there"},
+			&cli.StringFlag{Name: "base", Usage: "`PATH` to an earlier sluice to compare with"},
 		},
-		&cli.StringFlag{Name: "size", Value: "1GiB", Usage: "`SIZE` of the small log"},
-		&cli.StringFlag{Name: "large-size", Value: "10GiB", Usage: "`SIZE` of the large log"},
-		&cli.DurationFlag{Name: "window", Value: restartload.Standard.Window, Usage: "count CPU time for this `DURATION` after a start"},
-		&cli.StringFlag{Name: "data", Usage: "keep the logs in `DIR`, or use those that are there"},
-		&cli.StringFlag{Name: "base", Usage: "`PATH` to an earlier sluice to compare with"},
-	)
+		benchmark: func(cmd *cli.Command, o *runner.Options) (b runner.Benchmark, err error) {
+			r := sizes(o, restartload.Standard, restartload.Quick)
+			r.Dir, r.Base = cmd.String("data"), cmd.String("base")
+			applyFlag(cmd, "window", cmd.Duration, &r.Window)
+			err = errors.Join(applyLogSize(cmd, "size", &r.Small), applyLogSize(cmd, "large-size", &r.Large), findProgram(r.Base))
+			if err != nil {
+				return b, err
+			}
+			return r.Benchmark()
+		},
+	}
 }
 
-// logSize returns the size of a history that a flag sets, or else usual.
-func logSize(cmd *cli.Command, flag string, usual int64) (int64, error) {
+// applyLogSize overrides the size of a history if its flag was given.
+func applyLogSize(cmd *cli.Command, flag string, option *int64) error {
 	if !cmd.IsSet(flag) {
-		return usual, nil
+		return nil
 	}
 	size, err := units.ParseSize(cmd.String(flag))
 	if err != nil || size < 1<<20 {
-		return 0, cmdline.UsageError{Err: fmt.Errorf("--%s must be a size of at least 1MiB, not %q", flag, cmd.String(flag))}
+		return fmt.Errorf("%w: --%s must be a size of at least 1MiB, not %q", runner.ErrOptions, flag, cmd.String(flag))
 	}
-	return size, nil
+	*option = size
+	return nil
 }
 
-// baseLauncher applies --base and --env. It returns nil without --base.
-func baseLauncher(cmd *cli.Command) harness.Launcher {
-	if cmd.String("base") == "" {
-		return nil
+// findProgram fails if a path is given and names no program. The runner would only note that.
+func findProgram(path string) (err error) {
+	if path != "" {
+		_, err = exec.LookPath(path)
 	}
-	return harness.Command(cmd.String("base"), []string{"serve"}, cmd.StringSlice(flagEnv)...)
+	return err
 }
