@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strconv"
 )
@@ -111,6 +112,18 @@ func JetStream(path string) Program {
 		program := cmp.Or(path, filepath.Join(s.options.Peers, "nats-server"))
 		return []string{program, "--jetstream", "--addr", "127.0.0.1", "--port", s.port, "--store_dir", s.Dir}
 	})
+}
+
+// SyncingJetStream is a JetStream that syncs each write before it answers, as the relay does.
+func SyncingJetStream(path string) Program {
+	return Program{command: func(ctx context.Context, s *Server) ([]string, []string, error) {
+		config := filepath.Join(s.Dir, "nats.conf")
+		args, env, err := JetStream(path).command(ctx, s)
+		if err == nil {
+			err = os.WriteFile(config, []byte("jetstream { sync_interval: always }\n"), 0o600)
+		}
+		return append(args, "--config", config), env, err
+	}}
 }
 
 // Redis is the redis-server of PATH. It saves nothing.

@@ -57,19 +57,26 @@ type Server struct {
 	Dir  string // temporary, removed by Close
 	Cert string // the file with its certificate, "" without TLS
 
-	options *Options
-	key     string
-	port    string
-	tls     *tls.Config
-	args    []string
-	env     []string
-	beside  []*Server // are closed with it
-	counted []*Server // those whose CPU time and memory count as its own
+	options  *Options
+	distance Distance
+	key      string
+	port     string
+	tls      *tls.Config
+	args     []string
+	env      []string
+	beside   []*Server      // are closed with it
+	counted  []*Server      // those whose CPU time and memory count as its own
+	closers  []func() error // of its proxies and links
 }
 
 // Start runs a server and waits until it accepts connections. The caller must close it.
 func Start(ctx context.Context, o *Options, spec Spec) (*Server, error) {
-	s := &Server{Spec: spec, options: o}
+	return startAt(ctx, o, spec, o.Distance)
+}
+
+// startAt is Start with the distance that holds unless the spec has its own.
+func startAt(ctx context.Context, o *Options, spec Spec, distance Distance) (*Server, error) {
+	s := &Server{Spec: spec, options: o, distance: spec.Distance.or(distance)}
 	if err := s.start(ctx); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -105,10 +112,16 @@ func (s *Server) start(ctx context.Context) (err error) {
 		return err
 	}
 	s.env = slices.Concat(s.env, prepared, s.Spec.Env, overrides, s.Spec.Pinned)
-	if err := s.applyDistance(); err != nil {
+	if err := s.moveNATSAway(ctx); err != nil {
 		return err
 	}
-	return s.StartAgain(ctx)
+	if err := s.slowSyncs(); err != nil {
+		return err
+	}
+	if err := s.StartAgain(ctx); err != nil {
+		return err
+	}
+	return s.routeOverLink(s.port)
 }
 
 // chooseAddresses takes free ports in advance, so that a restart can use the same.
@@ -160,9 +173,10 @@ func (s *Server) StartAgain(ctx context.Context) error {
 }
 
 // StartBeside starts a server that s needs, such as its database. It is closed with s. If
-// counts is true, its CPU time and memory count as those of s.
+// counts is true, its CPU time and memory count as those of s. It has the distance of s,
+// without the link.
 func (s *Server) StartBeside(ctx context.Context, spec Spec, counts bool) (*Server, error) {
-	other, err := Start(ctx, s.options, spec)
+	other, err := startAt(ctx, s.options, spec, Distance{Sync: s.distance.Sync, NATS: s.distance.NATS})
 	if err != nil {
 		return nil, err
 	}
@@ -199,5 +213,9 @@ func (s *Server) Close() (err error) {
 	for _, other := range slices.Backward(s.beside) {
 		err = errors.Join(err, other.Close())
 	}
+	for _, closer := range slices.Backward(s.closers) {
+		err = errors.Join(err, closer())
+	}
+	s.closers = nil
 	return errors.Join(err, os.RemoveAll(s.Dir))
 }

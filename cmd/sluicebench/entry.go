@@ -33,6 +33,8 @@ const (
 	flagRev      = "revision"
 	flagProfile  = "profile"
 	flagSlowSync = "slow-sync"
+	flagNATSRTT  = "nats-rtt"
+	flagLink     = "link"
 
 	flagOnly      = "only"
 	flagTargets   = "targets"
@@ -68,7 +70,9 @@ func commonFlags() []cli.Flag {
 		&cli.IntFlag{Name: flagRounds, Usage: "run `N` rounds instead of the default", HideDefault: true},
 		&cli.StringFlag{Name: flagRev, Usage: "`REV` to name in the report", DefaultText: "the relay's own"},
 		&cli.BoolFlag{Name: flagProfile, Usage: "also write profiles of the relay to the --out directory"},
-		&cmdline.DurationFlag{Name: flagSlowSync, Usage: "add this `DURATION` to each sync of a server's disk (needs strace)", HideDefault: true},
+		delayFlag(flagSlowSync, "add this `DURATION` to each sync of a server's disk (needs strace)"),
+		delayFlag(flagNATSRTT, "keep each relay's history in a NATS with a round trip of `DURATION`"),
+		linkFlag(),
 	}
 }
 
@@ -93,6 +97,9 @@ func (a *app) runEntry(ctx context.Context, cmd *cli.Command, e entry) error {
 	if err != nil {
 		return usageError(err)
 	}
+	if err := a.isolateForLinks(b, &o); err != nil {
+		return err
+	}
 	if o.Revision == "" {
 		o.Revision = revisionOf(ctx, o.Relay)
 	}
@@ -111,7 +118,7 @@ func (a *app) commonOptions(cmd *cli.Command) runner.Options {
 	o := runner.Options{
 		Options: server.Options{
 			Relay: cmd.String(flagRelay), Rivals: cmd.String(flagRivals), Peers: cmd.String(flagPeers), Env: cmd.StringSlice(flagEnv),
-			Distance: server.Distance{Sync: cmd.Duration(flagSlowSync)},
+			Distance: distanceOf(cmd),
 		},
 		Rounds: cmd.Int(flagRounds), Quick: cmd.Bool(flagQuick), Revision: cmd.String(flagRev),
 		Progress: a.stderr, ProfileLength: profileLength,

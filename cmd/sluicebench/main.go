@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
@@ -21,12 +22,15 @@ const (
 
 func main() {
 	cmdline.ProtectStderr()
-	a := app{stdout: os.Stdout, stderr: os.Stderr}
+	a := app{stdout: os.Stdout, stderr: os.Stderr, isolate: server.Isolate}
 	os.Exit(a.main(context.Background(), os.Args))
 }
 
-// app holds the output streams, which tests replace. Immutable.
-type app struct{ stdout, stderr io.Writer }
+// app holds what tests replace. Immutable.
+type app struct {
+	stdout, stderr io.Writer
+	isolate        func() error // replaces the process, so it is nil in a test
+}
 
 // main runs the program and returns its exit code.
 func (a *app) main(ctx context.Context, args []string) int {
@@ -49,7 +53,7 @@ func (a *app) command() *cli.Command {
 			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(), a.nodeCommand(),
 			a.compressCommand(), a.cursorsCommand(), a.chatCommand(), a.otlpCommand(),
 			a.tokensCommand(), a.tlsCommand(), a.historyCommand(), a.restartCommand(), a.adminCommand(),
-			a.guestCommand(), a.guestInsideCommand(),
+			a.distanceCommand(), a.guestCommand(), a.guestInsideCommand(),
 		},
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			if name := cmd.Args().First(); name != "" {
