@@ -21,12 +21,12 @@ type Sizes struct {
 // The usual sizes, and those of a smoke test.
 var (
 	Standard = Sizes{Rounds: 3, WarmUp: 2 * time.Second, Length: 3 * time.Second, Backlog: 2 * time.Second}
-	Quick    = Sizes{Rounds: 1, WarmUp: 100 * time.Millisecond, Length: 500 * time.Millisecond, Backlog: 100 * time.Millisecond}
+	Quick    = Sizes{Rounds: 1, WarmUp: 500 * time.Millisecond, Length: 500 * time.Millisecond, Backlog: 100 * time.Millisecond}
 )
 
 var (
-	questionP50 = results.Measure{Name: "questions, median", Unit: results.Nanos}
-	questionP99 = results.Measure{Name: "questions, p99", Unit: results.Nanos}
+	questionP50 = results.Measure{Name: "question p50", Unit: results.Nanos}
+	questionP99 = results.Measure{Name: "question p99", Unit: results.Nanos}
 	readTime    = results.Measure{Name: "time", Unit: results.Nanos}
 	readBytes   = results.Measure{Name: "size", Unit: results.Bytes}
 )
@@ -35,6 +35,7 @@ const (
 	ms = time.Millisecond
 
 	relayName, copyName = "sluice", "tcp"
+	syncingName         = "nats-syncing"
 	firstRow, farRow    = "alone", "question-far"
 )
 
@@ -62,7 +63,8 @@ A quiet fleet asks 20 questions a second. In "alone" the busy fleet asks them it
 The cores are those of the measured server alone.
 
 As a peer, NATS has a stream in files for each fleet, which republishes an event once it has stored it. Its clients use plain TCP.
-It drops what it cannot queue, so each socket has at most 128 events unacknowledged. As it comes, it syncs every two minutes.`
+As it comes, it syncs every two minutes. It drops what it cannot queue, so each socket has at most 128 events unacknowledged.
+When it syncs each write, each socket has one: more would only delay its deliveries.`
 
 // Benchmark returns the loads whose names match one of the patterns, or all without any.
 func Benchmark(sizes Sizes, only []string) (runner.Benchmark, error) {
@@ -101,7 +103,7 @@ func addDisks(b *runner.Benchmark, sizes Sizes) {
 		if row.withPeers {
 			servers = append(servers,
 				server.Spec{Name: "nats", Title: "NATS, as it comes", Program: server.JetStream(""), Distance: distance},
-				server.Spec{Name: "nats-syncing", Title: "NATS, syncing each write", Program: server.SyncingJetStream(""), Distance: distance})
+				server.Spec{Name: syncingName, Title: "NATS, syncing each write", Program: server.SyncingJetStream(""), Distance: distance})
 		}
 		b.Loads = append(b.Loads, row.traffic.load(row.name, sizes, servers...))
 		table.Loads = append(table.Loads, row.name)
@@ -115,7 +117,7 @@ func addDisks(b *runner.Benchmark, sizes Sizes) {
 		}
 		if row.traffic.quiet {
 			b.Goals = append(b.Goals, results.Goal{
-				Title: row.name + ": the quiet fleet's questions", Measure: questionP50,
+				Title: row.name + ": the quiet fleet's questions, p50", Measure: questionP50,
 				Of: own, Limit: results.AtMost, Bound: float64(10*ms + 3*(row.sync+row.nats)),
 			})
 		}

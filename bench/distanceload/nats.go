@@ -7,19 +7,31 @@ import (
 	"io"
 	"strconv"
 	"time"
+
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
-const (
-	// maxUnacknowledged is how many bursts a socket has under way. NATS reads on when a stream
-	// falls behind, and drops what it cannot queue.
-	maxUnacknowledged = 8
-	// maxHold is how long a full window blocks a publisher, which then checks whether it is done.
-	maxHold = 100 * time.Millisecond
-)
+// maxHold is how long a full window blocks a publisher, which then checks whether it is done.
+const maxHold = 100 * time.Millisecond
 
 // jetStream is NATS with a stream in files for each fleet. A stream takes the subject in.FLEET,
 // and republishes what it has stored to out.FLEET. It owes the readers what it has acknowledged.
-type jetStream struct{ addr string }
+type jetStream struct {
+	addr string
+
+	// A socket has at most window bursts unacknowledged, of at most burst events. NATS reads on
+	// when a stream falls behind, and drops what it cannot queue.
+	burst, window int
+}
+
+func jetStreamOf(s *server.Server) jetStream {
+	if s.Spec.Name == syncingName {
+		// A stream syncs each event separately, and delivers only after all that it has taken from
+		// its queue. More events under way gain nothing, and would be delivered after the round.
+		return jetStream{addr: s.Addr, burst: 1, window: 1}
+	}
+	return jetStream{addr: s.Addr, burst: burstEvents, window: 8}
+}
 
 // open connects, subscribes, and waits until the subscription is in force.
 func (j jetStream) open(ctx context.Context, subject string) (conn, error) {
@@ -48,8 +60,7 @@ func (j jetStream) follow(ctx context.Context, fleet int) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	config := fmt.Sprintf(`{"name":"f%d","subjects":["in.%[1]d"],"storage":"file","max_bytes":%d,"republish":{"src":"in.*","dest":"out.{{wildcard(1)}}"}}`,
-		fleet, (1<<30)/2)
+	config := fmt.Sprintf(`{"name":"f%d","subjects":["in.%[1]d"],"storage":"file","republish":{"src":"in.*","dest":"out.{{wildcard(1)}}"}}`, fleet)
 	if _, err := fmt.Fprintf(c, "PUB $JS.API.STREAM.CREATE.f%d out.%[1]d %d\r\n%s\r\n", fleet, len(config), config); err != nil {
 		return nil, err
 	}
@@ -63,7 +74,7 @@ func (j jetStream) connect(ctx context.Context, s *session, fail func(error)) (f
 		return nil, err
 	}
 	// Only the last event of a burst asks for an acknowledgement.
-	window := make(chan struct{}, maxUnacknowledged)
+	window := make(chan struct{}, j.window)
 	go func() {
 		for {
 			if err := awaitSuccess(c); err != nil {
@@ -71,7 +82,7 @@ func (j jetStream) connect(ctx context.Context, s *session, fail func(error)) (f
 				return
 			}
 			if s.size > 0 {
-				s.owed.Add(burstEvents)
+				s.owed.Add(int64(j.burst))
 			}
 			<-window
 		}
@@ -94,6 +105,7 @@ func (j jetStream) connect(ctx context.Context, s *session, fail func(error)) (f
 			return ctx.Err()
 		}
 		text = text[:0]
+		n = min(n, j.burst)
 		for i := range n {
 			event = s.appendEvent(event[:0], seq)
 			seq++

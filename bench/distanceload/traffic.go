@@ -33,7 +33,7 @@ const (
 type protocol interface {
 	// follow returns the new events of a fleet, each on a line of its own.
 	follow(ctx context.Context, fleet int) (io.Reader, error)
-	// connect returns what publishes the session's next n events in one write. That may wait, or
+	// connect returns what publishes up to n of the session's events in one write. That may wait, or
 	// send nothing, while the server holds the session back. The connection maintains s.owed,
 	// and reports a refusal to fail.
 	connect(ctx context.Context, s *session, fail func(error)) (publish func(n int) error, err error)
@@ -50,8 +50,7 @@ func (tr traffic) load(name string, sizes Sizes, servers ...server.Spec) runner.
 	return runner.Load{Name: name, Servers: servers, Open: runner.EachRound(func(ctx context.Context, t *runner.Trial) error {
 		var p protocol = relay{t.Server.Addr}
 		if t.Spec.Name != relayName {
-			p = jetStream{t.Server.Addr}
-			t.Close(t.Server.Kill) // a graceful end would first sync its backlog
+			p = jetStreamOf(t.Server)
 		}
 		defer t.Profile(name)()
 		values, err := tr.play(ctx, p, t.Server, sizes)
@@ -186,8 +185,9 @@ func connectAll(ctx context.Context, p protocol, fleets int, sessions []*session
 	return streams, publish, cmp.Or(errs...)
 }
 
+// received counts the routine events that the readers have got.
 func received(sessions []*session) (events int64) {
-	for _, s := range sessions {
+	for _, s := range sessions[askers:] {
 		events += s.received.Load()
 	}
 	return events

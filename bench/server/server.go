@@ -5,11 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -125,23 +123,15 @@ func (s *Server) start(ctx context.Context) (err error) {
 }
 
 // chooseAddresses takes free ports in advance, so that a restart can use the same.
-func (s *Server) chooseAddresses() error {
-	addrs := []*string{&s.Addr}
-	if s.Spec.Program.isRelay {
-		addrs = append(addrs, &s.Admin)
+func (s *Server) chooseAddresses() (err error) {
+	s.port, err = freePort()
+	s.Addr = "127.0.0.1:" + s.port
+	if err != nil || !s.Spec.Program.isRelay {
+		return err
 	}
-	for _, addr := range addrs {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return err
-		}
-		defer l.Close()
-		*addr = l.Addr().String()
-		if addr == &s.Addr {
-			s.port = strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-		}
-	}
-	return nil
+	admin, err := freePort()
+	s.Admin = "127.0.0.1:" + admin
+	return err
 }
 
 // StartAgain follows Shutdown. It starts a new process with the same address and data, and waits
