@@ -23,7 +23,7 @@ access_log off;
 // BehindNginx is nginx, which terminates TLS, with the relay behind it on a Unix socket. conf is
 // the path of docs/deploy/nginx.conf. It needs Spec.TLS. Both processes count.
 func BehindNginx(conf string) Program {
-	return Program{command: func(ctx context.Context, s *Server) (args, env []string, err error) {
+	return Program{hasRelay: true, command: func(ctx context.Context, s *Server) (args, env []string, err error) {
 		socket := filepath.Join(s.Dir, "relay.sock")
 		shipped, err := os.ReadFile(conf)
 		if err != nil {

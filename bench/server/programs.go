@@ -20,13 +20,14 @@ const (
 
 // Program says how a server is run.
 type Program struct {
-	isRelay bool
-	command func(ctx context.Context, s *Server) (args, env []string, err error)
+	isRelay  bool
+	hasRelay bool // behind it
+	command  func(ctx context.Context, s *Server) (args, env []string, err error)
 }
 
-// IsOurs reports whether the program is the relay, or code in the benchmark's own process.
+// IsOurs reports whether the program is or fronts the relay, or is code in the benchmark's own process.
 // Its failure fails the run, whereas another server's is only noted.
-func (p Program) IsOurs() bool { return p.isRelay || p.command == nil }
+func (p Program) IsOurs() bool { return p.isRelay || p.hasRelay || p.command == nil }
 
 // Sluice returns the usual spec of the relay, with those variables.
 func Sluice(env ...string) Spec {

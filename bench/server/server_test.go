@@ -53,7 +53,7 @@ func start(t *testing.T, o Options, spec Spec) *Server {
 // publish posts an event, and returns how long the answer took.
 func publish(t *testing.T, s *Server) time.Duration {
 	t.Helper()
-	request, err := http.NewRequest(http.MethodPost, "http://"+s.Addr+"/events", strings.NewReader(relaytest.AgentEvent().JSON()))
+	request, err := http.NewRequest(http.MethodPost, "http://"+s.Addr+"/events", strings.NewReader(relaytest.Padded("s", 0, "info", 10).JSON()))
 	must(t, err)
 	request.Header = http.Header{"Aep-Version": {"0.1"}, "Content-Type": {"application/json"}}
 	request.Close = true
@@ -136,6 +136,16 @@ func TestWhatIsMissingIsUnavailableAndLeavesNothing(t *testing.T) {
 	f("the rivals", Distance{}, Spec{Program: Rival("floor")})
 	f("a distant NATS", Distance{NATS: time.Millisecond}, Sluice(withHistory))
 	f("a link on the host", Distance{Link: Near}, Sluice())
+}
+
+func TestNginx(t *testing.T) {
+	_, err := nginxConf("server 127.0.0.1:8787; listen 8443;", "socket", "addr", "dir")
+	if err == nil || !strings.Contains(err.Error(), "listen 443") {
+		t.Errorf("a configuration that has changed: %v", err)
+	}
+	if !BehindNginx("").IsOurs() {
+		t.Error("a wrong delivery of the relay behind nginx would not fail the run")
+	}
 }
 
 func TestPortsDifferAndAreNotTheKernels(t *testing.T) {
