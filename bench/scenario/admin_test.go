@@ -1,17 +1,13 @@
 package scenario
 
 import (
-	"io"
-	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 func TestAdminCostReportsEachState(t *testing.T) {
-	var out strings.Builder
-	err := QuickAdminCost.Run(t.Context(), testOptions(t, testrelay.Environ()), &out, io.Discard)
-	if err != nil || strings.Count(out.String(), "% of a core") != 5 {
-		t.Errorf("%v\n%s", err, &out)
-	}
+	wantRows(t, QuickAdminCost.Benchmark(), asServer(t, testrelay.Environ()),
+		`unwatched \| admin listener off \| \d`, `unwatched \| Sluice \| \d`,
+		`\| watched \| Sluice \| [\d.]+ \| -?\d`, `busy \| Sluice \| [\d.]+ \| -?\d`)
 }

@@ -1,13 +1,9 @@
-// Package scenario defines the AEP benchmark suite's loads as data and runs
-// them. The relay and each rival run in separate processes and face the same
-// client.
+// Package scenario has the benchmarks that put one kind of load at a time on the AEP surface:
+// the [Suite] against the rivals, the comparison with the peers, and the cost of single features.
+// Each is a value for package runner. All servers face the same client.
 //
-// A [Scenario] is a set of consumers and a sequence of loads over their
-// connections. A round runs it against each target back to back, so that other
-// work on the machine affects all targets alike.
-//
-// With [Scenario.TLS], each server gets a certificate from a new authority, and
-// the client verifies it.
+// A [Scenario] is a set of consumers and a sequence of loads over their connections. Each round
+// of a load gives a [Result]. Its figures go to the runner, and results.json also has it whole.
 //
 // What is measured, and how:
 //
@@ -22,5 +18,5 @@
 //   - Loss, repetition and disorder: each event carries its number, and each
 //     consumer's events are checked against those that it must get.
 //
-// Thread rule: a run belongs to the goroutine that calls [Run].
+// Thread rule: a benchmark serves one call of runner.Run.
 package scenario

@@ -1,10 +1,11 @@
 package scenario
 
 import (
-	"encoding/binary"
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/sluice-relay/sluice/bench/load"
 )
 
 // firstSeq is the sequence of event 0: with it all have the same number of
@@ -59,7 +60,7 @@ func (s *template) appendText(dst []byte, event int) []byte {
 
 // appendMessage appends one event as a WebSocket text message of a client.
 func (s *template) appendMessage(dst []byte, event int) []byte {
-	return s.appendText(appendHeader(dst, len(s.text)), event)
+	return s.appendText(load.AppendHeader(dst, len(s.text)), event)
 }
 
 // digits writes v into p, with leading zeros.
@@ -68,32 +69,4 @@ func digits(p []byte, v int) {
 		p[i] = byte('0' + v%10)
 		v /= 10
 	}
-}
-
-// appendHeader appends the header of a client text message of n bytes. A zero
-// mask leaves the payload unchanged and costs the server as much as any other
-// (RFC 6455, section 5.3).
-func appendHeader(dst []byte, n int) []byte {
-	const (
-		final  = 0x80
-		text   = 0x1
-		masked = 0x80
-	)
-	dst = append(dst, final|text)
-	switch {
-	case n < 126:
-		dst = append(dst, masked|byte(n))
-	case n < 1<<16:
-		dst = append(dst, masked|126)
-		dst = binary.BigEndian.AppendUint16(dst, uint16(n))
-	default:
-		dst = append(dst, masked|127)
-		dst = binary.BigEndian.AppendUint64(dst, uint64(n))
-	}
-	return append(dst, 0, 0, 0, 0)
-}
-
-// message returns one client's text message.
-func message(text string) []byte {
-	return append(appendHeader(nil, len(text)), text...)
 }

@@ -12,36 +12,28 @@ const ingestSessions = 10
 
 // ingest posts distinct events. Unlike in a fan-out, the kernel accounts for
 // little of the cost.
-func (r *stepRunner) ingest(ctx context.Context, l Load) error {
+func (s *session) ingest(ctx context.Context, l Load, m *meter) (Result, error) {
 	template, err := newTemplate(l.SizeBytes, ingestSessions)
 	if err != nil {
-		return err
+		return Result{}, err
 	}
-	first := r.events
-	r.events += l.Warmup + l.Events
-	m := r.meter(l)
+	first := s.events
+	s.events += l.Warmup + l.Events
 	out, err := load.Ingest(ctx, load.IngestLoad{
-		Addr: r.launched.addr, TLS: r.launched.tls, Conns: l.Conns, Requests: (l.Warmup + l.Events) / l.Lines, Warmup: l.Warmup / l.Lines,
+		Addr: s.server.Addr, TLS: s.server.TLS(), Conns: l.Conns, Requests: (l.Warmup + l.Events) / l.Lines, Warmup: l.Warmup / l.Lines,
 		Body: func(dst []byte, request int) []byte {
 			return template.appendRequest(dst, first+request*l.Lines, l.Lines)
 		},
-		OnMeasure: m.mark, Timeout: loadTimeout,
+		OnMeasure: m.mark, Timeout: loadTimeout + m.length,
 	})
-	m.end()
-	switch {
-	case err != nil:
-		return err
-	case m.err != nil:
-		return m.err
+	if err != nil {
+		return Result{}, err
 	}
-	res := r.result(l)
-	m.fill(&res)
+	res := s.result(l)
 	res.Events = int64(l.Events)
-	res.Wall = out.Wall
-	res.ClientCPU = out.ClientCPU
+	res.Wall, res.ClientCPU = out.Wall, out.ClientCPU
 	res.Latency, res.FailedCalls = quantiles(out.Latency), out.Failed
-	r.results = append(r.results, res)
-	return nil
+	return res, nil
 }
 
 // appendRequest appends one POST of the events [first, first+n).

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/sluice-relay/sluice/bench/load"
 )
 
 // The bounds of Server.Ask.
@@ -33,14 +35,16 @@ type Server struct {
 // Centrifugo (.json). env is added to the server's environment. The error is
 // ErrUnavailable if the program is not installed.
 func Launch(ctx context.Context, o Options, name string, secure bool, env ...string) (Server, error) {
-	t := targetOf(name)
+	t := map[string]launchable{
+		"sluice": sluiceTarget{}, "bun": bunProgram{script: "bun.js"}, "nats": natsProgram{}, "centrifugo": centrifugoProgram{},
+	}[name]
 	switch path.Ext(name) {
 	case ".js":
-		t = bun{script: name}
+		t = bunProgram{script: name}
 	case ".conf":
-		t = nats{config: name}
+		t = natsProgram{config: name}
 	case ".json":
-		t = centrifugo{config: name}
+		t = centrifugoProgram{config: name}
 	}
 	return exported(start(ctx, &o, t, secure, env))
 }
@@ -116,16 +120,12 @@ func (s Server) Ask(ctx context.Context, path, message string, complete func(ans
 // Upgrade returns a WebSocket request for path, with a bearer token unless that
 // is empty.
 func Upgrade(path, token string) []byte {
-	request := upgrade(path)
-	if token == "" {
-		return request
-	}
-	return append(request[:len(request)-len("\r\n")], "Authorization: Bearer "+token+"\r\n\r\n"...)
+	return load.Upgrade(path, token)
 }
 
 // AppendMessage appends a client's WebSocket text message.
 func AppendMessage[T string | []byte](dst []byte, text T) []byte {
-	return append(appendHeader(dst, len(text)), text...)
+	return load.AppendMessage(dst, text)
 }
 
 // AppendBinary appends a client's binary WebSocket message.

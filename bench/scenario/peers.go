@@ -1,17 +1,15 @@
 package scenario
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"io"
-	"maps"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/report"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // PeerComparison sends one stream to identical consumers of the relay, Bun,
@@ -33,165 +31,97 @@ var (
 )
 
 const (
-	// peerReference is the target that ratios refer to.
-	peerReference = "bun"
 	// oneLoop ends the name of a relay with as many threads as Bun.
 	oneLoop  = "-1"
 	baseName = "base"
 
-	// maxBehind is how long after its schedule a paced load may end. A server
-	// that takes longer is overloaded.
+	// maxBehind is the Load.MaxBehind of the paced loads.
 	maxBehind = 2 * time.Second
 )
 
-var errOverloaded = errors.New("overloaded")
-
-// WithRounds returns a copy that runs n rounds.
-func (c PeerComparison) WithRounds(n int) PeerComparison {
-	c.Rounds = n
-	return c
+// servers returns all that can be compared.
+func (c PeerComparison) servers() []server.Spec {
+	specs := []server.Spec{sluiceSpec().Named(sluice), sluiceSpec("SLUICE_LOOPS=1").Named(sluice + oneLoop)}
+	if c.Base != "" {
+		for i, name := range []string{baseName, baseName + oneLoop} {
+			base := specs[i].Named(name)
+			base.Program = server.Relay(c.Base)
+			specs = append(specs, base)
+		}
+	}
+	return append(specs,
+		server.Spec{Name: bunName, Program: server.Bun("bun.js")},
+		server.Spec{Name: centrifugoName, Program: server.Centrifugo("centrifugo.json")},
+		server.Spec{Name: natsName, Program: server.NATS("nats.conf")})
 }
 
 // scenarios returns the loads. The last load of each scenario is reported, under
 // the scenario's name.
 func (c PeerComparison) scenarios() []Scenario {
-	targets := []string{sluice, sluice + oneLoop}
-	if c.Base != "" {
-		targets = append(targets, baseName, baseName+oneLoop)
-	}
-	targets = append(targets, slices.Sorted(maps.Keys(peers))...)
 	row := func(name string, consumers int, title string, loads ...Load) Scenario {
 		consumers /= c.Shrink
 		last := &loads[len(loads)-1]
 		last.Name, last.Title = name, fmt.Sprintf("%d consumers, %s", consumers, title)
-		return Scenario{Name: name, Consumers: consumers, Rounds: c.Rounds, Targets: targets, Loads: loads}
+		return Scenario{Name: name, Consumers: consumers, Loads: loads}
 	}
 	paced := func(consumers, rate int) Scenario {
 		events := int(float64(rate) * c.Length.Seconds())
 		return row(fmt.Sprintf("%dk-at-%d", consumers/1000, rate), consumers, fmt.Sprint(rate, " events a second"),
-			Load{SizeBytes: usual, Events: events, Warmup: events / 10, Rate: float64(rate)})
+			Load{SizeBytes: usual, Events: events, Warmup: events / 10, Rate: float64(rate), MaxBehind: maxBehind})
 	}
 	idle := row("10k-idle", 10_000, "idle", Load{Kind: Idle})
-	idle.Settle, idle.Once = c.Length, targets
+	idle.Settle = c.Length
 	return []Scenario{
 		row("10k-batches", 10_000, fmt.Sprint("saturating in batches of ", burst),
-			Load{Name: "warm-up", SizeBytes: usual, Events: burst, Window: burst, Batch: burst},
+			Load{SizeBytes: usual, Events: burst, Window: burst, Batch: burst},
 			Load{SizeBytes: usual, Events: burst, Window: burst, Batch: burst, Lasts: c.Length}),
 		paced(1000, 50), paced(1000, 1000), paced(10_000, 100), idle,
 	}
 }
 
-// Run writes the comparison to out as Markdown. A server that is missing or
-// overloaded, or a peer that fails, gets a note instead of figures. If the relay
-// fails or delivers wrongly, Run returns ErrFailed.
-func (c PeerComparison) Run(ctx context.Context, o Options, out io.Writer) error {
-	suite := c.scenarios()
-	for _, t := range o.Targets {
-		if known := suite[0].Targets; !slices.Contains(known, t) {
-			return fmt.Errorf("%w: %q is not one of %s", ErrNothing, t, strings.Join(known, ", "))
+// Benchmark returns the comparison of the selected loads and servers.
+func (c PeerComparison) Benchmark(selection Selection) (runner.Benchmark, error) {
+	b := runner.Benchmark{Rounds: c.Rounds, Layout: results.Layout{
+		Name: "peers", Title: "Sluice and its peers",
+		Method: fmt.Sprintf("WebSocket consumers follow one stream of uncompressed events of %d bytes, without a delay. "+
+			"A name that ends in `%s` has `SLUICE_LOOPS=1`. An overloaded server ends a load of %v more than %v late.",
+			usual, oneLoop, c.Length, maxBehind),
+	}}
+	specs := c.servers()
+	var known []string
+	for _, spec := range specs {
+		known = append(known, spec.Name)
+	}
+	for _, name := range selection.Targets {
+		if !slices.Contains(known, name) {
+			return b, fmt.Errorf("%w: %q is not one of %s", runner.ErrOptions, name, strings.Join(known, ", "))
 		}
 	}
-	if err := o.check(); err != nil {
-		return err
-	}
-	steps, err := o.plan(suite)
+	specs = slices.DeleteFunc(specs, func(spec server.Spec) bool { return !selection.hasTarget(spec.Name) })
+	scenarios, err := selection.scenarios(c.scenarios())
 	if err != nil {
-		return err
+		return b, err
 	}
-	var results []report.Result
-	hopeless := map[report.Key]bool{} // missing or overloaded in the first round
-	for i, s := range steps {
-		key := report.Key{Scenario: s.s.Name, Target: s.target}
-		if hopeless[key] {
-			continue
-		}
-		at := Step{Number: i + 1, Of: len(steps), Scenario: s.s.Name, Target: s.target, Round: s.round, Rounds: s.s.Rounds}
-		o.tell(at)
-		began := time.Now()
-		r := c.stepRunner(o, s)
-		err := r.judge(r.run(ctx))
-		at.Done = true
-		at.Took = time.Since(began)
-		at.Text = r.summary(err)
-		o.tell(at)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		overloaded := errors.Is(err, errOverloaded)
-		if err != nil && !overloaded && r.step.target == sluice {
-			return fmt.Errorf("%w: %s: %w", ErrFailed, key, err)
-		}
-		hopeless[key] = s.round == 1 && (overloaded || errors.Is(err, ErrUnavailable))
-		last := s.s.Loads[len(s.s.Loads)-1]
-		res := report.Result{Scenario: last.Name, Title: last.Title, Round: s.round, Skipped: true}
-		if err == nil {
-			res = r.results[len(r.results)-1]
-		} else {
-			res.Note = err.Error()
-		}
-		res.Target = s.target
-		results = append(results, res)
+	if len(scenarios) == 0 {
+		return b, fmt.Errorf("%w: nothing to run: see sluicebench peers --help", runner.ErrOptions)
 	}
-	return c.write(out, suite, results)
-}
-
-// runner returns the runner of a step, with a variant of the relay turned into
-// its path and settings.
-func (c PeerComparison) stepRunner(o Options, s step) *stepRunner {
-	if peers[s.target] == nil {
-		build, single := strings.CutSuffix(s.target, oneLoop)
-		if single {
-			s.s.Env = []string{"SLUICE_LOOPS=1"}
+	for _, s := range scenarios {
+		l, last := s.on(nil, specs...), s.Loads[len(s.Loads)-1]
+		measures := []results.Measure{results.CPUPerDelivery, results.P99}
+		switch {
+		case last.Kind == Idle:
+			l.Once = true
+			measures = []results.Measure{results.MemoryPerConnection}
+		case last.Rate == 0:
+			measures = slices.Insert(measures, 0, results.DeliveriesPerSecond)
 		}
-		if build == baseName {
-			o.Relay = c.Base
-		}
-		s.target = sluice
-	} else if l := s.s.Loads[0]; l.Rate > 0 {
-		// The relay gets the usual time, so that a loss is not taken for overload.
-		l.Timeout = c.Length + c.Length/10 + maxBehind
-		s.s.Loads = []Load{l}
+		b.Loads = append(b.Loads, l)
+		b.Tables = append(b.Tables, results.Table{
+			Title: last.Title, Loads: []string{s.Name}, Measures: measures, Ratios: measures, Against: results.Key{Server: bunName},
+		})
 	}
-	return &stepRunner{o: &o, step: s}
-}
-
-// judge returns why a finished run of the comparison yields no figures, or nil.
-// err is the run's own error.
-func (r *stepRunner) judge(err error) error {
-	l := r.step.s.Loads[0]
-	if errors.Is(err, load.ErrTimeout) && l.Timeout > 0 && r.events > 0 {
-		return errOverloaded
+	if c.Base != "" && (selection.hasTarget(baseName) || selection.hasTarget(baseName+oneLoop)) {
+		_, err = exec.LookPath(c.Base)
 	}
-	if err != nil {
-		return err
-	}
-	for i := range r.results {
-		switch res := &r.results[i]; {
-		case res.Wrong() > 0:
-			return fmt.Errorf("%d wrong deliveries", res.Wrong())
-		case l.Rate > 0 && (res.Wall-maxBehind).Seconds() > float64(l.Events)/l.Rate:
-			return errOverloaded
-		}
-	}
-	return nil
-}
-
-func (c PeerComparison) write(out io.Writer, suite []Scenario, results []report.Result) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "# Sluice and its peers\n\n%s. WebSocket consumers of one stream, uncompressed events of %d bytes, no delay. "+
-		"A name that ends in `%s` has `SLUICE_LOOPS=1`. Values are the median and range of the rounds (%d); ratios are computed "+
-		"within each round. An overloaded server ends a load of %v more than %v late.\n",
-		report.Describe(), usual, oneLoop, c.Rounds, c.Length, maxBehind)
-	for _, s := range suite {
-		measures := []report.Measure{report.CPUPerDelivery, report.P99}
-		switch l := s.Loads[0]; {
-		case l.Kind == Idle:
-			measures = []report.Measure{report.IdleBytesPerConn}
-		case l.Rate == 0:
-			measures = append([]report.Measure{report.DeliveriesPerSecond}, measures...)
-		}
-		b.WriteString(report.SideBySide(results, s.Name, peerReference, measures...))
-	}
-	_, err := io.WriteString(out, b.String())
-	return err
+	return b, err
 }

@@ -1,243 +1,124 @@
 package scenario
 
 import (
-	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
+	"os/exec"
 	"slices"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/report"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
-const (
-	// loadTimeout bounds one load. A rival that exceeds it has lost events.
-	loadTimeout    = 60 * time.Second
-	connectTimeout = 60 * time.Second
-)
+// released is the member of results.json that version 1.3 wrote.
+type released struct {
+	Results []Result `json:"results"` // in the order in which they ran
+}
 
-// ErrFailed means that the relay failed under a load.
-var ErrFailed = errors.New("scenario: failed")
+// Benchmark returns the selected scenarios of the Suite, against the relay and its rivals.
+func Benchmark(selection Selection, o *runner.Options) (runner.Benchmark, error) {
+	return benchmarkOf(Suite(), selection, o)
+}
 
-// Run runs the selected scenarios and returns the results in measurement order.
-// A failed load yields a result without numbers. If the relay failed, Run
-// finishes the other loads and returns ErrFailed.
-func Run(ctx context.Context, o Options) ([]report.Result, error) { return run(ctx, o, Suite()) }
-
-func run(ctx context.Context, o Options, suite []Scenario) ([]report.Result, error) {
-	if err := o.check(); err != nil {
-		return nil, err
-	}
-	steps, err := o.plan(suite)
+func benchmarkOf(suite []Scenario, selection Selection, o *runner.Options) (b runner.Benchmark, err error) {
+	suite, err = selection.scenarios(suite)
 	if err != nil {
-		return nil, err
+		return b, err
 	}
-	var results []report.Result
-	var failed error
-	missing := map[string]bool{} // targets that cannot run here
-	for i, s := range steps {
-		if missing[s.target] {
+	var all []Result
+	needsRivals := false
+	for _, s := range suite {
+		if o.Quick && !s.Quick && len(selection.Only) == 0 {
 			continue
 		}
-		at := Step{
-			Number: i + 1, Of: len(steps), Scenario: s.s.Name, Target: s.target, Round: s.round, Rounds: s.s.Rounds,
+		if o.Quick {
+			s = s.smaller()
 		}
-		o.tell(at)
-		began := time.Now()
-		r := &stepRunner{o: &o, step: s}
-		err := r.run(ctx)
-		if ctx.Err() != nil {
-			return results, ctx.Err()
+		var specs []server.Spec
+		for _, name := range s.Targets {
+			switch {
+			case !selection.hasTarget(name):
+			case name == sluice:
+				specs = append(specs, sluiceSpec(s.Env...))
+			case o.Rivals != "":
+				specs = append(specs, server.Spec{Name: name, Program: server.Rival(name)})
+				needsRivals = true
+			}
 		}
-		missing[s.target] = errors.Is(err, ErrUnavailable)
-		results = append(results, r.finish(err)...)
-		if err != nil && s.target == report.TargetSluice {
-			failed = errors.Join(failed, fmt.Errorf("%w: %s: %w", ErrFailed, s.s.Name, err))
+		if len(specs) > 0 {
+			b.Loads = append(b.Loads, s.on(func(r Result) { all = append(all, r) }, specs...))
 		}
-		at.Done = true
-		at.Took = time.Since(began)
-		at.Text = r.summary(err)
-		o.tell(at)
 	}
-	return results, failed
+	if len(b.Loads) == 0 {
+		return b, fmt.Errorf("%w: nothing to run: run sluicebench list to see the scenarios", runner.ErrOptions)
+	}
+	b.Finish = func(run *results.Run, own *results.Benchmark) {
+		complete := withSkipped(all, suite, own.Samples)
+		run.Released = released{complete}
+		own.Layout, own.Servers = suiteLayout(complete), suiteServers()
+	}
+	if needsRivals {
+		_, err = exec.LookPath(o.Rivals)
+	}
+	return b, err
 }
 
-func (o *Options) tell(s Step) {
-	if o.Progress != nil {
-		o.Progress(s)
+// smaller scales a scenario down for the smoke test.
+func (s Scenario) smaller() Scenario {
+	s.Rounds, s.Settle = 1, min(s.Settle, 200*time.Millisecond)
+	s.Loads = slices.Clone(s.Loads)
+	for i := range s.Loads {
+		l := &s.Loads[i]
+		l.Events, l.Warmup = (l.Events+3)/4, (l.Warmup+3)/4
 	}
+	return s
 }
 
-// runner runs one step.
-type stepRunner struct {
-	o    *Options
-	step step
-
-	t        target
-	launched *launched
-	client   *load.Client
-	baseRSS  int64   // of the server without connections
-	idleRSS  int64   // with all connections idle
-	idleHeap float64 // that the connections added, if Scenario.Heap
-	events   int     // published so far
-	ended    bool    // the server was gone before it was stopped
-	results  []report.Result
-}
-
-// open starts the server and makes a client.
-func (r *stepRunner) open(ctx context.Context) (err error) {
-	s := &r.step.s
-	r.t = targetOf(r.step.target)
-	if r.launched, err = start(ctx, r.o, r.t, s.TLS, slices.Concat(r.o.Env, s.Env)); err != nil {
-		return err
-	}
-	r.client, err = load.New(load.Options{Addr: r.launched.addr, TLS: r.launched.tls, Timeout: connectTimeout, AllAtOnce: s.Herd})
-	if err != nil {
-		r.launched.stop()
-	}
-	return err
-}
-
-// close undoes open.
-func (r *stepRunner) close() {
-	r.client.Close()
-	r.ended = !r.launched.process.Alive()
-	r.launched.stop()
-}
-
-// run runs all loads of the step.
-func (r *stepRunner) run(ctx context.Context) error {
-	s := &r.step.s
-	if err := r.open(ctx); err != nil {
-		return err
-	}
-	defer r.close()
-	if s.Herd {
-		return r.herd(ctx)
-	}
-	if err := r.connect(ctx); err != nil {
-		return err
-	}
-	for _, l := range s.Loads {
-		if l.Lasts > 0 {
-			l.Events = l.longer(r.results[len(r.results)-1].Wall, l.Lasts).Events
-		}
-		if err := r.load(ctx, l); err != nil {
-			return fmt.Errorf("%s: %w", l.Name, err)
-		}
-		if r.o.During == nil || r.step.target != report.TargetSluice || l.Name == "" || l.Kind == Idle {
+// withSkipped adds a result for each load that the failure of its scenario has left without one.
+func withSkipped(measured []Result, suite []Scenario, samples []results.Sample) []Result {
+	all := append([]Result{}, measured...) // never null in the file
+	for _, failure := range samples {
+		i := slices.IndexFunc(suite, func(s Scenario) bool { return s.Name == failure.Load })
+		if failure.Note == "" || i < 0 {
 			continue
 		}
-		if err := r.load(ctx, l.longer(r.results[len(r.results)-1].Wall, r.o.Length)); err != nil {
-			return fmt.Errorf("%s, watched: %w", l.Name, err)
+		for _, l := range suite[i].Loads {
+			has := func(r Result) bool {
+				return r.Scenario == l.Name && r.Target == failure.Server && r.Round == failure.Round
+			}
+			if l.Name != "" && !slices.ContainsFunc(all, has) {
+				res := suite[i].result(l, failure.Server, failure.Round)
+				res.Skipped, res.Note = true, failure.Note
+				all = append(all, res)
+			}
 		}
 	}
-	return nil
+	return all
 }
 
-// load puts one load on the connections.
-func (r *stepRunner) load(ctx context.Context, l Load) error {
-	switch l.Kind {
-	case Ingest:
-		return r.ingest(ctx, l)
-	case Idle:
-		r.idle(l)
-		return nil
-	default:
-		return r.fanOut(ctx, l)
-	}
-}
-
-// connect opens the consumers and waits until the server has settled.
-func (r *stepRunner) connect(ctx context.Context) (err error) {
-	s := &r.step.s
-	if s.Consumers == 0 {
+// ReadReleased is the results.Upgrade of a results.json of version 1.3.
+func ReadReleased(text []byte) *results.Benchmark {
+	var file released
+	if json.Unmarshal(text, &file) != nil || file.Results == nil {
 		return nil
 	}
-	baseHeap, err := r.liveHeap()
-	if err != nil {
-		return err
-	}
-	if r.baseRSS, err = sum(r.launched, load.RSSBytes); err != nil {
-		return err
-	}
-	if _, err = r.client.Connect(ctx, r.classes()); err != nil {
-		return err
-	}
-	select { // let the server become idle before measuring
-	case <-time.After(s.Settle):
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if r.idleRSS, err = sum(r.launched, load.RSSBytes); err != nil {
-		return err
-	}
-	heap, err := r.liveHeap()
-	r.idleHeap = heap - baseHeap
-	return err
-}
-
-// liveHeap returns 0 unless the scenario asks for it and the target is the relay.
-func (r *stepRunner) liveHeap() (float64, error) {
-	if !r.step.s.Heap || r.step.target != report.TargetSluice {
-		return 0, nil
-	}
-	return r.launched.liveHeap()
-}
-
-// result begins the result of one load.
-func (r *stepRunner) result(l Load) report.Result {
-	s := &r.step.s
-	res := report.Result{
-		Scenario: l.Name, Title: l.Title, Target: r.step.target, Round: r.step.round,
-		Consumers: s.Consumers, SizeBytes: l.SizeBytes, Window: l.Window, Rate: l.Rate,
-	}
-	if s.Consumers > 0 {
-		v := float64(r.idleRSS-r.baseRSS) / float64(s.Consumers+s.Stalled)
-		res.IdleBytesPerConn = &v
-	}
-	return res
-}
-
-// heapPerConn is the key in Result.Extra for Scenario.Heap.
-const heapPerConn = "heap_bytes_per_conn"
-
-func (r *stepRunner) idle(l Load) {
-	res := r.result(l)
-	if r.idleHeap != 0 {
-		res.Extra = map[string]float64{heapPerConn: r.idleHeap / float64(res.Consumers)}
-	}
-	r.results = append(r.results, res)
-}
-
-// finish returns the results, with a note for each load that produced none.
-func (r *stepRunner) finish(err error) []report.Result {
-	if err == nil {
-		return r.results
-	}
-	note := err.Error()
-	if r.ended {
-		note += "; the server has ended: " + r.launched.process.Tail()
-	}
-	for _, l := range r.step.s.Loads {
-		if l.Name == "" || r.has(l.Name) {
-			continue
+	b := &results.Benchmark{Layout: suiteLayout(file.Results), Servers: suiteServers()}
+	for _, r := range file.Results {
+		if r.Scenario == "" || r.Target == "" || r.Round < 1 {
+			return nil
 		}
-		res := r.result(l)
-		res.IdleBytesPerConn = nil
-		res.Skipped = true
-		res.Note = note
-		r.results = append(r.results, res)
-	}
-	return r.results
-}
-
-func (r *stepRunner) has(name string) bool {
-	for i := range r.results {
-		if r.results[i].Scenario == name {
-			return true
+		sample := results.Sample{Key: results.Key{Load: r.Scenario, Server: r.Target}, Round: r.Round}
+		switch err := r.check(); {
+		case r.Skipped:
+			sample.Note = r.Note
+		case err != nil:
+			sample.Note = err.Error()
+		default:
+			sample.Values = r.values()
 		}
+		b.Samples = append(b.Samples, sample)
 	}
-	return false
+	return b
 }

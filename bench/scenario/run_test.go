@@ -1,26 +1,30 @@
 package scenario
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/report"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
-// asServer makes the test binary a server that ends with the exit code that the
+// exitVariable makes the test binary a server that ends with the exit code that the
 // variable holds.
-const asServer = "SCENARIO_TEST_AS_SERVER"
+const exitVariable = "SCENARIO_TEST_AS_SERVER"
 
 func TestMain(m *testing.M) {
 	testrelay.Main()
-	as := os.Getenv(asServer)
+	as := os.Getenv(exitVariable)
 	if as == "" {
 		os.Exit(m.Run())
 	}
@@ -30,8 +34,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// testOptions has the test binary run as a server, with a variable for it.
-func testOptions(t *testing.T, as string) Options {
+// asServer has the test binary run as a server, with a variable for it.
+func asServer(t *testing.T, as string) runner.Options {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
@@ -39,7 +43,44 @@ func testOptions(t *testing.T, as string) Options {
 	}
 	name, value, _ := strings.Cut(as, "=")
 	t.Setenv(name, value)
-	return Options{Relay: self}
+	return runner.Options{Options: server.Options{Relay: self}}
+}
+
+// runScenarios runs scenarios, and returns the old member of their results.json.
+func runScenarios(t *testing.T, o runner.Options, suite []Scenario) ([]Result, error) {
+	t.Helper()
+	b, err := benchmarkOf(suite, Selection{}, &o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run, failed := runner.Run(t.Context(), b, o)
+	if run == nil {
+		t.Fatal(failed)
+	}
+	dir := t.TempDir()
+	if err := run.Write(dir, "results", "report"); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "results.json"))
+	var file released
+	if err != nil || json.Unmarshal(text, &file) != nil {
+		t.Fatalf("%v: %.200s", err, text)
+	}
+	return file.Results, failed
+}
+
+// wantRows runs a benchmark, and checks that its report matches each pattern.
+func wantRows(t *testing.T, b runner.Benchmark, o runner.Options, patterns ...string) {
+	t.Helper()
+	run, err := runner.Run(t.Context(), b, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, pattern := range patterns {
+		if page := run.Markdown(); !regexp.MustCompile(pattern).MatchString(page) {
+			t.Errorf("no %s in\n%s", pattern, page)
+		}
+	}
 }
 
 // small scenarios of every kind, with what each of their loads delivers.
@@ -62,7 +103,7 @@ func miniatures() (suite []Scenario, deliveries map[string]int64) {
 		{Name: "ceilings", Consumers: 20, Split: ByCeiling, Loads: with("ceilings")},
 		{Name: "ceilings-sse", Kind: load.SSE, Consumers: 20, Split: ByCeiling, Loads: with("ceilings-sse")},
 		{Name: "stalled", Consumers: 20, Stalled: 3, Loads: append([]Load{{SizeBytes: usual, Events: 100, Window: 10}}, with("stalled")...)},
-		{Name: "herd", Kind: load.SSE, Consumers: 20, Herd: true, Loads: []Load{{Name: "herd", Kind: Herd, SizeBytes: usual, Events: 100}}},
+		{Name: "herd", Kind: load.SSE, Consumers: 20, Loads: []Load{{Name: "herd", Kind: Herd, SizeBytes: usual, Events: 100}}},
 		{Name: "ingest", Loads: []Load{{Name: "ingest", Kind: Ingest, SizeBytes: usual, Events: 1000, Warmup: 100, Lines: 100, Conns: 2}}},
 		{Name: "idle", Consumers: 20, Settle: time.Millisecond, Loads: []Load{{Name: "idle", Kind: Idle}}},
 	}
@@ -78,14 +119,14 @@ func miniatures() (suite []Scenario, deliveries map[string]int64) {
 // Each kind of scenario delivers to the relay's consumers exactly what it says.
 func TestMiniatures(t *testing.T) {
 	suite, want := miniatures()
-	results, err := run(t.Context(), testOptions(t, testrelay.Environ()), suite)
+	all, err := runScenarios(t, asServer(t, testrelay.Environ()), suite)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range results {
-		r := &results[i]
+	for i := range all {
+		r := &all[i]
 		n, known := want[r.Scenario]
-		if !known || r.Deliveries != n || r.Wrong() != 0 || r.Skipped || r.ConnsLost != 0 {
+		if !known || r.Deliveries != n || r.check() != nil || r.Skipped || r.ConnsLost != 0 {
 			t.Errorf("%s: %+v, want %d deliveries", r.Scenario, r, n)
 		}
 		delete(want, r.Scenario)
@@ -104,30 +145,22 @@ func TestMiniatures(t *testing.T) {
 	}
 }
 
-// Who watches sees each load of the relay once, and it goes on for that time.
-func TestDuring(t *testing.T) {
-	o := testOptions(t, testrelay.Environ())
-	var mu sync.Mutex
-	var seen []string
-	o.Length = 2 * time.Second // more than 20 events take by themselves
-	o.During = func(load, admin string) {
-		mu.Lock()
-		defer mu.Unlock()
-		seen = append(seen, load)
-		if !strings.HasPrefix(admin, "127.0.0.1:") {
-			t.Errorf("admin listener at %q", admin)
-		}
-	}
-	suite := []Scenario{{
+func TestEachNamedLoadOfTheRelayIsProfiled(t *testing.T) {
+	o := asServer(t, testrelay.Environ())
+	o.ProfileDir, o.ProfileLength = t.TempDir(), time.Second
+	all, err := runScenarios(t, o, []Scenario{{
 		Name: "ws", Consumers: 5, Targets: []string{sluice}, Rounds: 1,
-		Loads: []Load{{SizeBytes: usual, Events: 5, Window: 1}, {Name: "one", SizeBytes: usual, Events: 20, Window: 1}},
-	}}
-	results, err := run(t.Context(), o, suite)
-	if err != nil || len(seen) != 1 || seen[0] != "one" {
-		t.Fatalf("seen %v, %v", seen, err)
+		Loads: []Load{{SizeBytes: usual, Events: 5, Window: 1}, {Name: "one", SizeBytes: usual, Events: 20, Rate: 100}},
+	}})
+	if err != nil || len(all) != 1 || all[0].Events != 20 {
+		t.Fatalf("%+v, %v", all, err)
 	}
-	if len(results) != 2 || results[1].Events <= results[0].Events {
-		t.Errorf("the watched load is no longer: %+v", results)
+	files, _ := filepath.Glob(filepath.Join(o.ProfileDir, "*.cpu.pprof"))
+	if len(files) != 1 || filepath.Base(files[0]) != "one.cpu.pprof" {
+		t.Errorf("profiles: %v", files)
+	}
+	if got := (Load{Events: 20}).longer(time.Second/4, time.Second).Events; got != 100 {
+		t.Errorf("the longer load has %d events", got)
 	}
 }
 
@@ -136,29 +169,67 @@ func TestDuring(t *testing.T) {
 func TestFailures(t *testing.T) {
 	f := func(exit string, target string, failed bool, note string) {
 		t.Helper()
-		o := testOptions(t, asServer+"="+exit)
+		o := asServer(t, exitVariable+"="+exit)
 		o.Rivals = o.Relay
 		suite := []Scenario{
 			{Name: "a", Consumers: 2, Targets: []string{target}, Rounds: 2, Loads: []Load{{Name: "a", SizeBytes: usual, Events: 1}}},
 		}
-		results, err := run(t.Context(), o, suite)
-		if errors.Is(err, ErrFailed) != failed || !failed && err != nil {
+		all, err := runScenarios(t, o, suite)
+		if errors.Is(err, runner.ErrFailed) != failed || !failed && err != nil {
 			t.Errorf("exit %s of %s: %v", exit, target, err)
 		}
-		if len(results) == 0 {
+		if len(all) == 0 {
 			t.Fatalf("exit %s of %s: no result", exit, target)
 		}
-		for _, r := range results {
+		for _, r := range all {
 			if !r.Skipped || !strings.Contains(r.Note, note) || r.Deliveries != 0 {
 				t.Errorf("exit %s of %s: %+v, want a note of %q", exit, target, r, note)
 			}
 		}
 	}
 	f("1", floor, false, "ended: for this reason")
-	f("3", floor, false, ErrUnavailable.Error()+": for this reason")
-	f("1", report.TargetSluice, true, "for this reason")
+	f("3", floor, false, server.ErrUnavailable.Error()+": for this reason")
+	f("1", sluice, true, "for this reason")
+}
 
-	if _, err := run(t.Context(), Options{Relay: "/nonexistent"}, Suite()); err == nil || errors.Is(err, ErrFailed) {
-		t.Errorf("no relay: %v", err)
+func TestEveryKindOfWrongDeliveryIsAnError(t *testing.T) {
+	for _, out := range []load.Outcome{{Lost: 1}, {Repeated: 1}, {Disordered: 1}, {Foreign: 1}, {Corrupt: 1}} {
+		out.Latency, out.LastLatency = new(load.Histogram), new(load.Histogram)
+		var res Result
+		res.fill(out)
+		if !errors.Is(res.check(), errWrongDeliveries) {
+			t.Errorf("%+v passes", out)
+		}
 	}
+	if (&Result{FailedCalls: 1}).check() == nil || (&Result{ConnsLost: 1}).check() != nil {
+		t.Error("a failed request is a fault, and a lost connection is none")
+	}
+}
+
+// The file is invented. It has missing rounds, a skipped rival, lost events and lost connections.
+func TestResultsOfVersion13AreRead(t *testing.T) {
+	run, err := results.Read("testdata/results.json", ReadReleased)
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := run.Markdown()
+	for _, want := range []string{"| 7.40 us", "1.06x (0.96x to 1.07x)", "99.5 %", "1.62 KB (1.57 KB to 1.68 KB)", "wrong deliveries: 3 lost"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("no %q in\n%s", want, page)
+		}
+	}
+	for _, other := range []string{`{}`, `[]`, `{"results":[{"part":"a"}]}`} {
+		if ReadReleased([]byte(other)) != nil {
+			t.Errorf("%s is taken for a results.json", other)
+		}
+	}
+}
+
+func FuzzReadReleased(f *testing.F) {
+	f.Add([]byte(`{"results":[{"scenario":"paced-1k","target":"sluice","round":1,"deliveries":5,"wall_ns":7,"rate":1}]}`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if _, err := json.Marshal(ReadReleased(text)); err != nil { // as for a value that is not finite
+			t.Error(err)
+		}
+	})
 }

@@ -10,15 +10,10 @@ import (
 type Scenario struct {
 	// Name names the scenario. Results are named after their loads.
 	Name string
-	// Group joins adjacent scenarios that are compared with each other. Each round
-	// runs all of them, so they need the same number of rounds. "" means no group.
-	Group string
 	// Kind and Consumers are the protocol of the consumers and how many there
 	// are, without the stalled ones.
 	Kind      load.Kind
 	Consumers int
-	// TLS is used for all connections, and the target terminates it.
-	TLS bool
 	// Split says who asks for what.
 	Split Split
 	// Filters is the number of different sessions that are asked for; 0 means
@@ -28,9 +23,6 @@ type Scenario struct {
 	Stalled int
 	// RecvBytes is the receive buffer of each consumer, 0 for the kernel's.
 	RecvBytes int
-	// Herd connects all consumers at once, with resume positions, to a server that
-	// already holds events.
-	Herd bool
 
 	Loads   []Load
 	Targets []string
@@ -75,26 +67,23 @@ type Load struct {
 	// Events are measured, after Warmup unmeasured ones.
 	Events, Warmup int
 	// Lasts, if nonzero, multiplies Events so that the load takes about that long.
-	// The previous load sets the pace; it needs a name and the same Events.
+	// The previous load sets the pace; it needs the same Events.
 	Lasts time.Duration
 	// Window is the number of events in flight, and Batch the number published at
 	// once. Rate schedules events per second.
 	Window, Batch int
 	Rate          float64
-	// Timeout bounds a fan-out; 0 is a minute.
-	Timeout time.Duration
+	// MaxBehind, if nonzero, is how long after its schedule the load may end. A server that
+	// takes longer is overloaded.
+	MaxBehind time.Duration
 	// Lines is how many events a request of an ingest load has, Conns the
 	// number of its connections.
 	Lines, Conns int
-
-	watched bool // by Options.During
 }
 
-// longer scales l from its measured duration to the one wanted for
-// Options.During.
+// longer returns the load with enough events to last for length, given how long it took.
 func (l Load) longer(took, length time.Duration) Load {
-	times := max(1, int(length/max(took, time.Millisecond))+1)
-	l.Events, l.watched = l.Events*times, true
+	l.Events *= int(length/max(took, time.Millisecond)) + 1
 	return l
 }
 
@@ -108,6 +97,7 @@ const (
 	Ingest
 	// Idle only looks at the memory of the connections.
 	Idle
-	// Herd waits for the replay of all that was published before.
+	// Herd connects all consumers at once, with resume positions, to a server that already holds
+	// events. It is the only load of its scenario.
 	Herd
 )

@@ -5,18 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"testing"
 
-	"github.com/sluice-relay/sluice/bench/report"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
-// Every load is one that the report knows, and every one that the report knows
-// is run: the summary would silently lack one that nobody measures.
-func TestSuiteIsTheReports(t *testing.T) {
-	var run []string
+// The report would silently lack a load without a table, or a goal that nobody measures.
+func TestTheLayoutFitsTheSuite(t *testing.T) {
+	var measured []results.Key
 	for _, s := range Suite() {
 		if s.Rounds < 1 || len(s.Targets) == 0 {
 			t.Errorf("%s: %d rounds, targets %v", s.Name, s.Rounds, s.Targets)
@@ -27,16 +28,21 @@ func TestSuiteIsTheReports(t *testing.T) {
 			}
 		}
 		for _, l := range s.Loads {
-			if l.Name != "" {
-				run = append(run, l.Name)
+			groups := slices.DeleteFunc(slices.Clone(suiteGroups), func(g suiteGroup) bool { return !g.has(l.Name) })
+			if l.Name != "" && len(groups) != 1 {
+				t.Errorf("%s is in %d groups", l.Name, len(groups))
+			}
+			for _, target := range s.Targets {
+				measured = append(measured, results.Key{Load: l.Name, Server: target})
 			}
 		}
 	}
-	known := report.Scenarios()
-	slices.Sort(run)
-	slices.Sort(known)
-	if !slices.Equal(run, known) {
-		t.Errorf("run   %v\nknown %v", run, known)
+	for _, goal := range suiteGoals() {
+		for _, k := range append(goal.Against, goal.Of) {
+			if !slices.Contains(measured, k) {
+				t.Errorf("%s: nothing measures %v", goal.Title, k)
+			}
+		}
 	}
 }
 
@@ -122,36 +128,40 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-func TestPlan(t *testing.T) {
+func TestSelection(t *testing.T) {
 	suite := []Scenario{
 		{Name: "a", Targets: []string{sluice, floor, "gws"}, Once: []string{"gws"}, Rounds: 2, Quick: true},
 		{Name: "alt", Targets: []string{"gws"}, Alternate: []string{"gws"}, Rounds: 4},
 		{Name: "ab", Targets: []string{sluice}, Rounds: 1, Loads: []Load{{Events: 9, Warmup: 1}}},
-		{Name: "x", Group: "g", Targets: []string{sluice}, Rounds: 2},
-		{Name: "y", Group: "g", Targets: []string{sluice}, Rounds: 2},
 	}
-	f := func(o Options, want ...string) {
+	f := func(selection Selection, o runner.Options, want ...string) {
 		t.Helper()
-		steps, err := o.plan(suite)
+		b, err := benchmarkOf(suite, selection, &o)
 		var got []string
-		for _, s := range steps {
-			got = append(got, fmt.Sprint(s.s.Name, " ", s.target, " ", s.round))
+		for _, l := range b.Loads {
+			for round := 1; round <= l.Rounds; round++ {
+				for _, spec := range l.Servers {
+					if !l.Skip(spec.Name, round) {
+						got = append(got, fmt.Sprint(l.Name, " ", spec.Name, " ", round))
+					}
+				}
+			}
 		}
-		if !slices.Equal(got, want) || (err == nil) != (len(want) > 0) {
-			t.Errorf("%+v: %q, %v, want %q", o, got, err, want)
+		if !slices.Equal(got, want) || errors.Is(err, runner.ErrOptions) != (len(want) == 0) {
+			t.Errorf("%+v: %q, %v, want %q", selection, got, err, want)
 		}
 	}
-	f(Options{Rivals: "r", Only: []string{"alt"}}, "alt gws 1", "alt gws 3")
-	f(Options{Rivals: "r", Only: []string{"a", "ab", "x", "y"}}, "a sluice 1", "a floor 1", "a gws 1", "a sluice 2", "a floor 2", "ab sluice 1",
-		"x sluice 1", "y sluice 1", "x sluice 2", "y sluice 2")
-	f(Options{}, "a sluice 1", "a sluice 2", "ab sluice 1", "x sluice 1", "y sluice 1", "x sluice 2", "y sluice 2")
-	f(Options{Quick: true, Rivals: "r"}, "a sluice 1", "a floor 1", "a gws 1")
-	f(Options{Rounds: 1}, "a sluice 1", "ab sluice 1", "x sluice 1", "y sluice 1")
-	f(Options{Only: []string{"?b"}}, "ab sluice 1")
-	f(Options{Targets: []string{floor}, Rivals: "r"}, "a floor 1", "a floor 2")
-	f(Options{Targets: []string{"nobody"}, Rivals: "r"})
-	f(Options{Only: []string{"c"}})
-	if _, err := (&Options{Only: []string{"["}}).plan(suite); err == nil || errors.Is(err, ErrNothing) {
-		t.Errorf("a bad pattern: %v", err)
-	}
+	var alone, all runner.Options
+	all.Rivals = os.Args[0]
+	quick := all
+	quick.Quick = true
+	f(Selection{Only: []string{"alt"}}, all, "alt gws 1", "alt gws 3")
+	f(Selection{Only: []string{"a", "ab"}}, all, "a sluice 1", "a floor 1", "a gws 1", "a sluice 2", "a floor 2", "ab sluice 1")
+	f(Selection{}, alone, "a sluice 1", "a sluice 2", "ab sluice 1")
+	f(Selection{}, quick, "a sluice 1", "a floor 1", "a gws 1")
+	f(Selection{Only: []string{"?b"}}, quick, "ab sluice 1")
+	f(Selection{Targets: []string{floor}}, all, "a floor 1", "a floor 2")
+	f(Selection{Targets: []string{"nobody"}}, all)
+	f(Selection{Only: []string{"c"}}, all)
+	f(Selection{Only: []string{"["}}, all)
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/report"
 )
 
 // Sizes of events, in bytes of text.
@@ -18,17 +17,21 @@ const (
 // burst is how many events a saturating load publishes at once.
 const burst = 32
 
+// The names of the targets.
 const (
-	sluice        = report.TargetSluice
-	floor         = report.TargetFloor
-	floorCat      = report.TargetFloorCat
-	floorUring    = report.TargetFloorUring
-	floorCatUring = report.TargetFloorCatUring
+	sluice           = "sluice"
+	floor            = "floor"             // one write(2) per event
+	floorCat         = "floorcat"          // the same, queued events in one write
+	floorUring       = "floor-uring"       // as floor, by io_uring
+	floorCatUring    = "floorcat-uring"    // as floorcat, by io_uring
+	centrifuge       = "centrifuge"        // the library
+	centrifugeJoined = "centrifuge-joined" // the same, but events within 100 ms share one write
 )
 
+// The rivals have a goroutine for each connection. Immutable.
 var (
-	rivals = []string{report.TargetGobwas, report.TargetGWS, report.TargetCentrifuge}
-	joined = append(rivals[:3:3], report.TargetCentrifugeJoined)
+	rivals = []string{"gobwas", "gws", centrifuge}
+	joined = append(rivals[:3:3], centrifugeJoined)
 )
 
 // Suite returns all scenarios, in the order in which they run.
@@ -96,14 +99,14 @@ func sizes() []Scenario {
 		{
 			Name: "size-small-10k", Consumers: 10_000, Rounds: 1, Targets: targets,
 			Loads: []Load{{
-				Name: report.SizeSmall10kSat, Title: "10000 WebSocket consumers, events of 200 bytes, saturating",
+				Name: "size-small-10k-sat", Title: "10000 WebSocket consumers, events of 200 bytes, saturating",
 				SizeBytes: small, Events: 8 * burst, Warmup: burst, Window: burst, Batch: burst,
 			}},
 		},
 		{
 			Name: "size-large-1k", Consumers: 1000, Rounds: 1, Targets: targets,
 			Loads: []Load{{
-				Name: report.SizeLarge1kSat, Title: "1000 WebSocket consumers, events of 16 KiB, saturating",
+				Name: "size-large-1k-sat", Title: "1000 WebSocket consumers, events of 16 KiB, saturating",
 				SizeBytes: large, Events: 4 * burst, Warmup: burst, Window: burst, Batch: burst,
 			}},
 		},
@@ -114,16 +117,16 @@ func sizes() []Scenario {
 func paced() []Scenario {
 	return []Scenario{
 		{
-			Name: report.Paced1k, Consumers: 1000, Rounds: 3, Targets: []string{sluice, floorCat}, Quick: true,
+			Name: "paced-1k", Consumers: 1000, Rounds: 3, Targets: []string{sluice, floorCat}, Quick: true,
 			Loads: []Load{{
-				Name: report.Paced1k, Title: "1000 WebSocket consumers, 300 events/s by schedule",
+				Name: "paced-1k", Title: "1000 WebSocket consumers, 300 events/s by schedule",
 				SizeBytes: usual, Events: 1200, Warmup: 150, Rate: 300,
 			}},
 		},
 		{
-			Name: report.Light1k, Consumers: 1000, Rounds: 1, Targets: append([]string{sluice, floor}, rivals...),
+			Name: "light-1k", Consumers: 1000, Rounds: 1, Targets: append([]string{sluice, floor}, rivals...),
 			Loads: []Load{{
-				Name: report.Light1k, Title: "1000 WebSocket consumers, 10 events/s by schedule",
+				Name: "light-1k", Title: "1000 WebSocket consumers, 10 events/s by schedule",
 				SizeBytes: usual, Events: 40, Warmup: 5, Rate: 10,
 			}},
 		},
@@ -135,7 +138,7 @@ func filtered() []Scenario {
 	const own = 10
 	each := func(name string, n int) Scenario {
 		return Scenario{
-			Name: name, Group: "filters", Consumers: n, Filters: n, Rounds: 3, Targets: []string{sluice}, Quick: n == 10,
+			Name: name, Consumers: n, Filters: n, Rounds: 3, Targets: []string{sluice}, Quick: n == 10,
 			Loads: []Load{{
 				Name: name, Title: fmt.Sprintf("%d consumers, each with its own session filter, batches of %d", n, own),
 				// The first event of a session costs its buffer. With more in
@@ -145,18 +148,18 @@ func filtered() []Scenario {
 		}
 	}
 	return []Scenario{
-		each(report.Filters10k, 10_000), each(report.Filters10, own),
+		each("filters-10k", 10_000), each("filters-10", own),
 		{
-			Name: report.Filters100x100, Consumers: 10_000, Filters: 100, Rounds: 1, Targets: []string{sluice},
+			Name: "filters-100x100", Consumers: 10_000, Filters: 100, Rounds: 1, Targets: []string{sluice},
 			Loads: []Load{{
-				Name: report.Filters100x100, Title: "100 session filters of 100 consumers each, 32 events in flight",
+				Name: "filters-100x100", Title: "100 session filters of 100 consumers each, 32 events in flight",
 				SizeBytes: usual, Events: 8000, Warmup: 500, Window: burst,
 			}},
 		},
 		{
-			Name: report.CeilingsMixed, Consumers: 10_000, Split: ByCeiling, Rounds: 1, Targets: []string{sluice},
+			Name: "ceilings-mixed", Consumers: 10_000, Split: ByCeiling, Rounds: 1, Targets: []string{sluice},
 			Loads: []Load{{
-				Name: report.CeilingsMixed, Title: "10000 consumers, a quarter each with one of the four capture ceilings, saturating",
+				Name: "ceilings-mixed", Title: "10000 consumers, a quarter each with one of the four capture ceilings, saturating",
 				SizeBytes: usual, Events: 8 * burst, Warmup: burst, Window: burst, Batch: burst,
 			}},
 		},
@@ -167,7 +170,7 @@ func filtered() []Scenario {
 func slow() []Scenario {
 	stalled := func(name, beside string, n int) Scenario {
 		return Scenario{
-			Name: name, Group: "stalled", Consumers: 200, Stalled: n, Rounds: 5, Targets: []string{sluice},
+			Name: name, Consumers: 200, Stalled: n, Rounds: 5, Targets: []string{sluice},
 			Loads: []Load{
 				// Enough to fill the kernel's buffers and give the stalled consumers a
 				// backlog, but not enough to get them disconnected.
@@ -181,7 +184,7 @@ func slow() []Scenario {
 	}
 	behind := func(name, title string, recvBytes int, env ...string) Scenario {
 		return Scenario{
-			Name: name, Group: "behind", Consumers: 5000, RecvBytes: recvBytes, Env: env, Rounds: 3, Targets: []string{sluice},
+			Name: name, Consumers: 5000, RecvBytes: recvBytes, Env: env, Rounds: 3, Targets: []string{sluice},
 			Loads: []Load{{
 				Name: name, Title: "5000 consumers, " + title + ", events of 600 bytes in batches of 160",
 				SizeBytes: usual, Events: 8 * 160, Warmup: 320, Window: 160, Batch: 160,
@@ -189,21 +192,21 @@ func slow() []Scenario {
 		}
 	}
 	return []Scenario{
-		stalled(report.StalledNone, "", 0),
-		stalled(report.Stalled20, " and 20 that never read", 20),
+		stalled("stalled-none", "", 0),
+		stalled("stalled-20", " and 20 that never read", 20),
 		// One receive buffer is smaller than a 96 KB batch; the other holds all of
 		// it.
-		behind(report.Behind5k, "buffers of 32 KiB", 32<<10, "SLUICE_SEND_BUFFER=32768"),
-		behind(report.Behind5kRoom, "buffers with room", 0),
+		behind("behind-5k", "buffers of 32 KiB", 32<<10, "SLUICE_SEND_BUFFER=32768"),
+		behind("behind-5k-room", "buffers with room", 0),
 	}
 }
 
 // herd is 5,000 reconnects at once.
 func herd() Scenario {
 	return Scenario{
-		Name: report.Herd5k, Kind: load.SSE, Consumers: 5000, Herd: true, Rounds: 3, Targets: []string{sluice},
+		Name: "herd-5k", Kind: load.SSE, Consumers: 5000, Rounds: 3, Targets: []string{sluice},
 		Loads: []Load{{
-			Name: report.Herd5k, Title: "5000 SSE consumers reconnect at once, each 80 events behind",
+			Name: "herd-5k", Title: "5000 SSE consumers reconnect at once, each 80 events behind",
 			Kind: Herd, SizeBytes: usual, Events: 100,
 		}},
 	}
@@ -215,12 +218,12 @@ func ingest() Scenario {
 		Name: "ingest", Rounds: 3, Targets: append([]string{sluice}, rivals...), Quick: true,
 		Loads: []Load{
 			{
-				Name: report.IngestNDJSON, Title: "NDJSON requests of 100 events, 4 connections", Kind: Ingest,
+				Name: "ingest-ndjson", Title: "NDJSON requests of 100 events, 4 connections", Kind: Ingest,
 				// The warm-up fills the buffers, so each measured event evicts one.
 				SizeBytes: usual, Events: 200_000, Warmup: 150_000, Lines: 100, Conns: 4,
 			},
 			{
-				Name: report.IngestSingle, Title: "requests of one event, 4 connections", Kind: Ingest,
+				Name: "ingest-single", Title: "requests of one event, 4 connections", Kind: Ingest,
 				SizeBytes: usual, Events: 20_000, Warmup: 2000, Lines: 1, Conns: 4,
 			},
 		},
@@ -237,8 +240,8 @@ func idle() []Scenario {
 		}
 	}
 	return []Scenario{
-		one(report.IdleWS10k, "10000 idle WebSocket consumers", load.WebSocket, append([]string{sluice}, rivals...)...),
-		one(report.IdleSSE10k, "10000 idle SSE consumers", load.SSE, sluice),
+		one("idle-ws-10k", "10000 idle WebSocket consumers", load.WebSocket, append([]string{sluice}, rivals...)...),
+		one("idle-sse-10k", "10000 idle SSE consumers", load.SSE, sluice),
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/report"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // relaySession is the session of event 0, and of all when there is one.
@@ -22,28 +22,25 @@ type ask struct {
 	cursor  string // the relay only, "" for none
 }
 
-// target describes how to start and talk to a server. Immutable.
+// target describes how to talk to a server. Immutable.
 type target interface {
-	// command returns the arguments and further environment of a server, or no
-	// arguments if it lacks the TLS that the site asks for.
-	command(o *Options, at site) (args, env []string)
 	// consumer fills in the class's subscription request.
 	consumer(c *load.Class, a ask)
 	// publisher returns how events are published by WebSocket.
 	publisher(s *template, sessions bool) load.Publisher
 }
 
+// targetOf returns the protocol of the server with that name.
 func targetOf(name string) target {
-	if name == report.TargetSluice {
-		return sluiceTarget{}
+	switch {
+	case name == natsName:
+		return nats{}
+	case name == centrifugoName:
+		return centrifugo{}
+	case name == bunName || isRival(name):
+		return rival(name)
 	}
-	if name == behindNginx {
-		return proxiedTarget{}
-	}
-	if p := peers[name]; p != nil {
-		return p
-	}
-	return rival(name)
+	return sluiceTarget{}
 }
 
 // isRival reports whether bench/rivals serves the target.
@@ -51,23 +48,16 @@ func isRival(name string) bool {
 	return slices.Contains(joined, name) || strings.HasPrefix(name, floor)
 }
 
-const handshake = "GET %s HTTP/1.1\r\nHost: 127.0.0.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
-	"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
-
-func upgrade(path string) []byte { return fmt.Appendf(nil, handshake, path) }
+// sluiceSpec returns the relay, with room for a session for each consumer. --env cannot override
+// the pinned variables.
+func sluiceSpec(pinned ...string) server.Spec {
+	spec := server.Sluice("AEP_MAX_SESSIONS=20000")
+	spec.Pinned = pinned
+	return spec
+}
 
 // sluiceTarget is the relay itself.
 type sluiceTarget struct{}
-
-func (sluiceTarget) command(o *Options, at site) (args, env []string) {
-	env = []string{"AEP_HOST=127.0.0.1", fmt.Sprint("SLUICE_ADMIN=127.0.0.1:", at.admin), "AEP_MAX_SESSIONS=20000", "SLUICE_LOG_LEVEL=warn"}
-	if at.cert == "" {
-		env = append(env, fmt.Sprint("AEP_PORT=", at.port))
-	} else {
-		env = append(env, "AEP_PORT=0", fmt.Sprint("SLUICE_TLS_PORT=", at.port), "SLUICE_TLS_CERT="+at.cert, "SLUICE_TLS_KEY="+at.key)
-	}
-	return []string{o.Relay, "serve"}, env
-}
 
 func (sluiceTarget) consumer(c *load.Class, a ask) {
 	filter := ""
@@ -92,7 +82,7 @@ func (sluiceTarget) consumer(c *load.Class, a ask) {
 		c.Request = []byte(head + "\r\n")
 		return
 	}
-	c.Request = upgrade("/socket")
+	c.Request = load.Upgrade("/socket", "")
 	frame := `{"type":"subscribe","id":"a"`
 	if filter != "" {
 		frame += `,"filter":` + filter
@@ -103,46 +93,38 @@ func (sluiceTarget) consumer(c *load.Class, a ask) {
 	if a.cursor != "" {
 		frame += fmt.Sprintf(`,"cursor":%q`, a.cursor)
 	}
-	c.After = append(message(`{"type":"hello","versions":["0.1"],"role":"consumer"}`), message(frame+"}")...)
+	c.After = load.Messages(`{"type":"hello","versions":["0.1"],"role":"consumer"}`, frame+"}")
 	c.Ready = `"subscribed"`
 }
 
 func (sluiceTarget) publisher(s *template, _ bool) load.Publisher {
 	return load.Publisher{
-		Request: upgrade("/socket"),
-		After:   message(`{"type":"hello","versions":["0.1"],"role":"emitter"}`),
+		Request: load.Upgrade("/socket", ""),
+		After:   load.Messages(`{"type":"hello","versions":["0.1"],"role":"emitter"}`),
 		Ready:   `"hello"`,
 		Encode:  s.appendMessage,
 	}
 }
 
-// rival is one server of bench/rivals, by its name.
+// rival is one server of bench/rivals, by its name. Bun speaks their protocol too.
 type rival string
-
-func (r rival) command(o *Options, at site) (args, env []string) {
-	if at.cert != "" {
-		return nil, nil
-	}
-	return []string{o.Rivals, string(r), "-addr", fmt.Sprint("127.0.0.1:", at.port)}, nil
-}
 
 func (r rival) consumer(c *load.Class, a ask) {
 	path := "/ws"
-	if r == report.TargetCentrifuge || r == report.TargetCentrifugeJoined {
+	if r == centrifuge || r == centrifugeJoined {
 		channel := "all"
 		if a.session != "" {
 			channel = "s:" + a.session
 		}
-		c.Request = upgrade(path)
-		c.After = append(message(`{"id":1,"connect":{}}`),
-			message(fmt.Sprintf(`{"id":2,"subscribe":{"channel":%q}}`, channel))...)
+		c.Request = load.Upgrade(path, "")
+		c.After = load.Messages(`{"id":1,"connect":{}}`, fmt.Sprintf(`{"id":2,"subscribe":{"channel":%q}}`, channel))
 		c.Ready = `"id":2,"subscribe"`
 		return
 	}
 	if a.session != "" {
 		path += "?topic=" + a.session
 	}
-	c.Request = upgrade(path)
+	c.Request = load.Upgrade(path, "")
 }
 
 func (r rival) publisher(s *template, sessions bool) load.Publisher {
@@ -150,5 +132,5 @@ func (r rival) publisher(s *template, sessions bool) load.Publisher {
 	if sessions {
 		path += "?topics=1"
 	}
-	return load.Publisher{Request: upgrade(path), Encode: s.appendMessage}
+	return load.Publisher{Request: load.Upgrade(path, ""), Encode: s.appendMessage}
 }

@@ -7,151 +7,140 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// steadyRate is in events per second. With 2,000 consumers it takes about a
-// third of a core.
-const steadyRate = 20
+const (
+	// steadyRate is in events per second. With 2,000 consumers it takes about a third of a core.
+	steadyRate = 20
+	// longRounds is the most rounds that the loads of this file have.
+	longRounds = 3
+)
 
-// longRounds is the number of rounds of the measurements in this file.
-func (c TLSCost) longRounds() int { return min(c.Rounds, 3) }
+// The names of the loads.
+const (
+	hangingHandshakes   = "hanging handshakes"
+	noReconnects        = "no reconnects"
+	reconnects          = "reconnects"
+	reconnectsElsewhere = "reconnects to a second relay"
+)
+
+var (
+	slowestArriving = results.Measure{Name: "slowest new client while they arrive", Unit: results.Nanos}
+	slowestHanging  = results.Measure{Name: "slowest new client afterwards", Unit: results.Nanos}
+	stillOpen       = results.Measure{Name: "still open at the end", Unit: results.Count}
+	cpuPerReconnect = results.Measure{Name: "CPU per reconnect", Unit: results.Nanos}
+)
+
+func (c TLSCost) handshakeLoads() []runner.Load {
+	servers, rounds := []server.Spec{withTLS()}, min(c.Rounds, longRounds)
+	skip := func(_ string, round int) bool { return round > longRounds }
+	return []runner.Load{
+		{Name: hangingHandshakes, Servers: servers, Rounds: rounds, Skip: skip, Open: runner.EachRound(c.hang)},
+		{Name: reconnects, Servers: servers, Rounds: rounds, Skip: skip, Keep: runner.Always, Open: c.openReconnects},
+	}
+}
+
+func (c TLSCost) handshakeTables() []results.Table {
+	return []results.Table{
+		{Title: fmt.Sprintf("%d handshakes hang", c.Hanging), Loads: []string{hangingHandshakes}},
+		{
+			Title: "Latency while others reconnect",
+			Note: fmt.Sprintf("The consumers get %d events a second, while %d others reconnect over %v. "+
+				"Reconnects at that rate to a second relay show how much is due to sharing the cores.", steadyRate, c.Others, c.Over),
+			Loads: []string{noReconnects, reconnects, reconnectsElsewhere}, Measures: []results.Measure{results.P99, cpuPerReconnect},
+			Ratios: []results.Measure{results.P99}, Against: results.Key{Load: noReconnects},
+		},
+	}
+}
 
 // hang measures how long a new client waits for a handshake and one answer.
-func (c TLSCost) hang(ctx context.Context, o *Options, sheet *harness.Sheet) error {
-	var arriving, hanging, open []float64
-	round := func() error {
-		relay, err := start(ctx, o, sluiceTarget{}, true, o.Env)
-		if err != nil {
-			return err
-		}
-		defer relay.stop()
-		var h *load.Hanging
-		err = slowestProbe(relay, &arriving, func() (err error) {
-			h, err = load.Hang(relay.addr, relay.tls, c.Hanging)
-			return err
-		})
-		if h == nil {
-			return err
-		}
-		defer h.Close()
-		err = errors.Join(err, slowestProbe(relay, &hanging, func() error { return client.Pause(ctx, c.Settle) }))
-		open = append(open, float64(h.Open()))
+func (c TLSCost) hang(ctx context.Context, t *runner.Trial) error {
+	var h *load.Hanging
+	arriving, err := slowestProbe(t.Server, func() (err error) {
+		h, err = load.Hang(t.Server.Addr, t.Server.TLS(), c.Hanging)
 		return err
+	})
+	if h != nil {
+		defer h.Close()
 	}
-	for range c.longRounds() {
-		if err := round(); err != nil {
-			return err
-		}
-	}
-	title := fmt.Sprintf("%d handshakes hang", c.Hanging)
-	sheet.Add(title, "slowest new client while they arrive (ms)", "%s", harness.Spread(arriving))
-	sheet.Add(title, "slowest new client afterwards (ms)", "%s", harness.Spread(hanging))
-	sheet.Add(title, "still open at the end", "%.0f", harness.Median(open))
-	return nil
-}
-
-// slowestProbe appends the longest time that a new client takes during f.
-func slowestProbe(relay *launched, millis *[]float64, f func() error) error {
-	prober := load.StartProber(relay.addr, relay.tls, "/healthz", probeEvery, connectTimeout)
-	err := f()
-	probes := prober.Stop()
-	*millis = append(*millis, probes.Latency.Max().Seconds()*1e3)
-	return errors.Join(err, probes.Err)
-}
-
-// reconnect compares the live consumers' latency while the others are idle and
-// while they reconnect. The others follow a session without events. Reconnects at
-// the same rate on a second relay show how much is due to sharing the cores.
-func (c TLSCost) reconnect(ctx context.Context, o *Options, sheet *harness.Sheet) error {
-	const shorter = 4 // than the main load, for the two that it is compared with
-	var crowds [2]crowd
-	for i, share := range []int{1, shorter} {
-		relay, err := start(ctx, o, sluiceTarget{}, true, o.Env)
-		if err != nil {
-			return err
-		}
-		defer relay.stop()
-		others, err := connectTo(ctx, relay, c.Others/share, "idle")
-		if err != nil {
-			return err
-		}
-		defer others.Close()
-		crowds[i] = crowd{relay: relay, others: others, over: c.Over / time.Duration(share)}
-	}
-	same, second := &crowds[0], &crowds[1]
-	live, err := connectTo(ctx, same.relay, c.Consumers, relaySession)
 	if err != nil {
 		return err
 	}
-	defer live.Close()
+	hanging, err := slowestProbe(t.Server, func() error { return client.Pause(ctx, c.Settle) })
+	if err == nil {
+		t.Record(hangingHandshakes, slowestArriving.Time(arriving), slowestHanging.Time(hanging), stillOpen.Of(float64(h.Open())))
+	}
+	return err
+}
+
+// slowestProbe returns the longest time that a new client takes during f.
+func slowestProbe(relay *server.Server, f func() error) (time.Duration, error) {
+	prober := load.StartProber(relay.Addr, relay.TLS(), "/healthz", probeEvery, connectTimeout)
+	err := f()
+	probes := prober.Stop()
+	return probes.Latency.Max(), errors.Join(err, probes.Err)
+}
+
+// openReconnects compares the live consumers' latency while the others are idle and while they
+// reconnect. The others follow a session without events.
+func (c TLSCost) openReconnects(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+	const shorter = 4 // than the main load, for the two that it is compared with
+	second, err := t.Server.StartBeside(ctx, t.Spec, false)
+	if err != nil {
+		return nil, err
+	}
+	others, err := connectTo(ctx, t, t.Server, c.Others, "idle")
+	if err != nil {
+		return nil, err
+	}
+	elsewhere, err := connectTo(ctx, t, second, c.Others/shorter, "idle")
+	if err != nil {
+		return nil, err
+	}
+	live, err := connectTo(ctx, t, t.Server, c.Consumers, relaySession)
+	if err != nil {
+		return nil, err
+	}
 	stream := &steadyStream{live: live}
-	var quiet []float64
-	for round := range c.longRounds() {
+	return func(ctx context.Context) error {
 		p99, err := stream.p99(ctx, c.Over/shorter)
 		if err != nil {
 			return err
 		}
-		quiet = append(quiet, p99)
-		for i := range crowds {
-			if err := crowds[i].reconnect(ctx, stream, p99); err != nil {
-				return err
-			}
+		t.Record(noReconnects, p99)
+		p99, _, err = stream.p99Beside(ctx, others, c.Over)
+		if err != nil {
+			return err
 		}
-		sheet.Logf("round %d: p99 %.1f ms; during reconnects %.1f ms, on a second relay %.1f ms", round+1, p99, same.p99[round], second.p99[round])
-	}
-	title := fmt.Sprintf("%d events/s; %d others reconnect over %v", steadyRate, c.Others, c.Over)
-	sheet.Add(title, "p99 before (ms)", "%s", harness.Spread(quiet))
-	sheet.Add(title, "p99 meanwhile (ms)", "%s", harness.Spread(same.p99))
-	sheet.Add(title, "meanwhile / before", "%s", harness.Spread(same.ratios))
-	title = "others reconnect at that rate to a second relay"
-	sheet.Add(title, "meanwhile / before", "%s", harness.Spread(second.ratios))
-	sheet.Add(title, "its CPU per reconnect (ms)", "%s", harness.Spread(second.cpu))
-	return nil
+		t.Record(reconnects, p99)
+		var count int
+		cpu, err := second.CPUDuring(func() (err error) {
+			p99, count, err = stream.p99Beside(ctx, elsewhere, c.Over/shorter)
+			return err
+		})
+		if err == nil {
+			t.Record(reconnectsElsewhere, p99, cpuPerReconnect.Of(float64(cpu)/float64(count)))
+		}
+		return err
+	}, nil
 }
 
-// crowd is a relay's consumers that reconnect, with figures by round.
-type crowd struct {
-	relay  *launched
-	others *load.Client
-	over   time.Duration
-
-	p99, ratios []float64 // of the stream
-	cpu         []float64 // of the relay, in milliseconds per reconnect
-}
-
-// reconnect adds a round. quiet is the stream's p99 without reconnects.
-func (c *crowd) reconnect(ctx context.Context, stream *steadyStream, quiet float64) error {
-	var stats load.ConnectStats
-	var p99 float64
-	cpu, err := harness.CPUDuring(c.relay.pid(), func() (err error) {
-		var reconnecting sync.WaitGroup
-		var othersErr error
-		reconnecting.Go(func() { stats, othersErr = c.others.Reconnect(ctx, c.over) })
-		p99, err = stream.p99(ctx, c.over)
-		reconnecting.Wait()
-		return errors.Join(err, othersErr)
-	})
-	c.p99, c.ratios = append(c.p99, p99), append(c.ratios, p99/quiet)
-	c.cpu = append(c.cpu, cpu.Seconds()*1e3/float64(stats.Consumers))
-	return err
-}
-
-// connectTo returns a client with WebSocket consumers of one session.
-func connectTo(ctx context.Context, relay *launched, count int, session string) (*load.Client, error) {
-	c, err := load.New(load.Options{Addr: relay.addr, TLS: relay.tls, Timeout: connectTimeout})
+// connectTo returns a client with WebSocket consumers of one session. The trial closes it.
+func connectTo(ctx context.Context, t *runner.Trial, relay *server.Server, count int, session string) (*load.Client, error) {
+	c, err := load.New(load.Options{Addr: relay.Addr, TLS: relay.TLS(), Timeout: connectTimeout})
 	if err != nil {
 		return nil, err
 	}
+	t.Close(c.Close)
 	class := load.Class{Name: session, Count: count}
 	sluiceTarget{}.consumer(&class, ask{session: session})
-	if _, err := c.Connect(ctx, []load.Class{class}); err != nil {
-		c.Close()
-		return nil, err
-	}
-	return c, nil
+	_, err = c.Connect(ctx, []load.Class{class})
+	return c, err
 }
 
 // steadyStream publishes to a client's consumers at steadyRate.
@@ -160,11 +149,11 @@ type steadyStream struct {
 	published int
 }
 
-// p99 publishes for some time and returns the latency in milliseconds.
-func (s *steadyStream) p99(ctx context.Context, length time.Duration) (float64, error) {
+// p99 publishes for some time and returns the latency.
+func (s *steadyStream) p99(ctx context.Context, length time.Duration) (results.Value, error) {
 	events, err := newTemplate(usual, 1)
 	if err != nil {
-		return 0, err
+		return results.Value{}, err
 	}
 	l := load.Load{
 		Publisher: sluiceTarget{}.publisher(events, false), Rate: steadyRate, Timeout: length + loadTimeout,
@@ -173,10 +162,23 @@ func (s *steadyStream) p99(ctx context.Context, length time.Duration) (float64, 
 	s.published += l.Events
 	out, err := s.live.Run(ctx, l)
 	if err != nil {
-		return 0, err
+		return results.Value{}, err
 	}
-	if out.Lost+out.ConnsLost > 0 {
-		return 0, fmt.Errorf("%w: %d deliveries and %d consumers were lost", ErrFailed, out.Lost, out.ConnsLost)
+	if out.ConnsLost > 0 {
+		return results.Value{}, fmt.Errorf("%d consumers were lost", out.ConnsLost)
 	}
-	return out.Latency.Quantile(0.99).Seconds() * 1e3, nil
+	var res Result
+	res.fill(out)
+	return results.P99.Time(res.Latency.P99), res.check()
+}
+
+// p99Beside is p99 while the others reconnect. It also returns their number.
+func (s *steadyStream) p99Beside(ctx context.Context, others *load.Client, length time.Duration) (results.Value, int, error) {
+	var stats load.ConnectStats
+	var othersErr error
+	var reconnecting sync.WaitGroup
+	reconnecting.Go(func() { stats, othersErr = others.Reconnect(ctx, length) })
+	p99, err := s.p99(ctx, length)
+	reconnecting.Wait()
+	return p99, stats.Consumers, errors.Join(err, othersErr)
 }

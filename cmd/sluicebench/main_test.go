@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/report"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
@@ -100,7 +99,7 @@ func TestCommandLine(t *testing.T) {
 	f("report /nonexistent", exitFailed, "", "no such file")
 	f("compare x", exitUsage, "", "takes OLD NEW")
 	f("compare /nonexistent /nonexistent", exitFailed, "", "no such file")
-	f("compare ../../bench/report/testdata/report.json ../../bench/report/testdata/report.json", 0, "fanout-ws-10k-one", "")
+	f("compare ../../bench/scenario/testdata/results.json ../../bench/scenario/testdata/results.json", 0, "fanout-ws-10k-one", "")
 
 	f("nothing", exitUsage, "", `unknown command "nothing"`)
 	f("comapre", exitUsage, "", `did you mean "compare"?`)
@@ -114,29 +113,36 @@ func TestCommandLine(t *testing.T) {
 	f("echo --limit many", exitUsage, "", "many")
 }
 
-// TestReport: a run is rendered again next to its results, and compared.
+// TestReport: a run of version 1.3 is rendered again next to its results, and compared.
 func TestReport(t *testing.T) {
-	dir := t.TempDir()
-	results := filepath.Join(dir, resultsFile)
-	r := &report.Report{Format: report.Format, Suite: report.SuiteFull, Results: []report.Result{{
-		Scenario: report.FanoutWS1kOne, Title: "1000 consumers", Target: report.TargetSluice, Round: 1, Consumers: 1000,
-		Events: 10, Deliveries: 10_000, Wall: time.Second, ServerCPU: 50 * time.Millisecond,
-	}, {
-		Scenario: report.FanoutWS1kOne, Target: report.TargetFloor, Round: 1, Deliveries: 10_000, ServerCPU: 25 * time.Millisecond,
-	}}}
-	if err := report.WriteFile(results, r); err != nil {
+	old, err := os.ReadFile("../../bench/scenario/testdata/results.json")
+	if err != nil {
 		t.Fatal(err)
 	}
-	code, out, errs := run(t, "report", results)
-	if code != exitOK || !strings.Contains(out, "1k 2.00x") {
-		t.Errorf("exit %d, %q, %q", code, out, errs)
-	}
-	text, err := os.ReadFile(filepath.Join(dir, markdownFile))
-	if err != nil || !strings.Contains(string(text), "1000 consumers") {
-		t.Errorf("%v, %.200q", err, text)
-	}
-	if code, out, errs := run(t, "compare", results, results); code != exitOK || !strings.Contains(out, report.FanoutWS1kOne) {
-		t.Errorf("exit %d, %q, %q", code, out, errs)
+	for data, page := range map[string]string{"results.json": "report.md", "other.json": "other.md"} {
+		dir := t.TempDir()
+		file := filepath.Join(dir, data)
+		if err := os.WriteFile(file, old, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		code, out, errs := run(t, "report", file)
+		if code != exitOK || !strings.Contains(out, "1.06x (0.96x to 1.07x)") {
+			t.Errorf("exit %d, %q, %q", code, out, errs)
+		}
+		if text, err := os.ReadFile(filepath.Join(dir, page)); err != nil || string(text) != out {
+			t.Errorf("%v, %.200q", err, text)
+		}
+		for _, plot := range []string{"latency.svg", "throughput.svg", "cpu.svg", "memory.svg"} {
+			if _, err := os.Stat(filepath.Join(dir, plot)); err != nil {
+				t.Error(err)
+			}
+		}
+		if code, out, errs := run(t, "compare", file, dir); code != exitOK || !strings.Contains(out, "fanout-ws-1k-one") {
+			t.Errorf("exit %d, %q, %q", code, out, errs)
+		}
+		if code, _, errs := run(t, "report", dir); code != exitFailed || !strings.Contains(errs, "is a directory") {
+			t.Errorf("exit %d, %q", code, errs)
+		}
 	}
 }
 

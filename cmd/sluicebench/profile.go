@@ -82,13 +82,9 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 	r := recorder{dir: dir, length: length}
 	// Run a second longer, so that the relay stays busy for the whole profile.
 	length += time.Second
-	_, err := scenario.Run(ctx, scenario.Options{
-		Relay: cmd.String(flagRelay), Only: cmd.StringSlice(flagOnly), Env: cmd.StringSlice(flagEnv),
-		Targets: []string{report.TargetSluice}, Rounds: 1,
-		Progress: progress(a.stderr), During: r.record, Length: length,
-	})
+	err := a.profileScenarios(ctx, cmd)
 	for _, part := range fleetParts(cmd.StringSlice(flagOnly)) {
-		if err != nil && !errors.Is(err, scenario.ErrNothing) {
+		if err != nil && !errors.Is(err, runner.ErrOptions) {
 			break
 		}
 		o := fleetload.Standard.WithRounds(1)
@@ -101,13 +97,25 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 		o.During = func(part, admin string) { r.record(fleetLoad(part), admin) }
 		_, err = a.playFleet(ctx, cmd, o)
 	}
-	if isSelected(returnLoad, cmd.StringSlice(flagOnly)) && (err == nil || errors.Is(err, scenario.ErrNothing)) {
+	if isSelected(returnLoad, cmd.StringSlice(flagOnly)) && (err == nil || errors.Is(err, runner.ErrOptions)) {
 		err = a.profileReturn(ctx, cmd)
 	}
-	if errors.Is(err, scenario.ErrNothing) {
-		return cmdline.UsageError{Err: fmt.Errorf("%w: run sluicebench list to see the scenarios", err)}
+	if errors.Is(err, runner.ErrOptions) {
+		return cmdline.UsageError{Err: err}
 	}
 	return errors.Join(err, r.err)
+}
+
+// profileScenarios records the relay under the selected scenarios of "sluicebench list".
+func (a *app) profileScenarios(ctx context.Context, cmd *cli.Command) error {
+	o := a.commonOptions(cmd)
+	o.Rounds = 1
+	o.ProfileDir, o.ProfileLength = cmd.String(flagOut), cmd.Duration(flagLength)
+	b, err := scenario.Benchmark(scenario.Selection{Only: cmd.StringSlice(flagOnly)}, &o)
+	if err == nil {
+		_, err = runner.Run(ctx, b, o)
+	}
+	return err
 }
 
 // profileReturn records the relay while its readers connect, and while they come back.
@@ -151,7 +159,7 @@ type recorder struct {
 	err error // guarded by mu
 }
 
-// record implements scenario.Options.During.
+// record fetches the profiles of one load.
 func (r *recorder) record(load, admin string) {
 	seconds := fmt.Sprint("?seconds=", int(r.length.Seconds()))
 	var all sync.WaitGroup

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
@@ -27,13 +28,13 @@ func (l lateAdmin) command(o *Options, at site) (args, env []string) {
 }
 
 func TestAStartedRelayAnswersOnItsAdminListener(t *testing.T) {
-	o := testOptions(t, testrelay.Environ())
-	s, err := start(t.Context(), &o, lateAdmin{t: t}, false, o.Env)
+	o := Options{Relay: asServer(t, testrelay.Environ()).Relay}
+	s, err := start(t.Context(), &o, lateAdmin{t: t}, false, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.stop()
-	if _, err := s.gauges(); err != nil {
+	if _, err := relaytest.Get(s.admin, "/metrics", loadTimeout); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,21 +1,17 @@
 package scenario
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/testrig/process"
-	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrig/testcert"
 )
 
@@ -38,13 +34,12 @@ type launched struct {
 	addr, admin string           // host:port
 	tls         *tls.Config      // for its clients, nil without TLS
 	dir, cert   string           // as in site
-	front       *launched        // the proxy that listens on addr, if any
 	process     *process.Process // nil until it is started
 	args, env   []string         // of the process
 }
 
 // start runs a server and waits until it accepts connections.
-func start(ctx context.Context, o *Options, t target, secure bool, env []string) (_ *launched, err error) {
+func start(ctx context.Context, o *Options, t launchable, secure bool, env []string) (_ *launched, err error) {
 	ports, err := freePorts(2)
 	if err != nil {
 		return nil, err
@@ -74,9 +69,6 @@ func start(ctx context.Context, o *Options, t target, secure bool, env []string)
 	}
 	if err := s.awaitAdmin(ctx); err != nil {
 		return nil, err
-	}
-	if p, ok := t.(proxiedTarget); ok {
-		return s, p.startProxy(ctx, o, at, s)
 	}
 	return s, s.await(ctx, "tcp", s.addr)
 }
@@ -118,65 +110,12 @@ func (s *launched) awaitAdmin(ctx context.Context) error {
 
 func (s *launched) pid() int { return s.process.PID() }
 
-// sum adds up a gauge over the server's process and its proxy's.
-func sum[T ~int64](s *launched, gauge func(pid int) (T, error)) (T, error) {
-	own, err := gauge(s.pid())
-	if err != nil || s.front == nil {
-		return own, err
-	}
-	front, err := gauge(s.front.pid())
-	return own + front, err
-}
-
 // stop shuts the process down, and kills it after a timeout.
 func (s *launched) stop() {
 	defer func() { _ = os.RemoveAll(s.dir) }()
-	if s.front != nil {
-		s.front.stop()
-	}
 	if s.process != nil {
 		_ = s.process.StopWithin(stopTimeout) // a rival may exit with any code
 	}
-}
-
-// gauges holds metrics of the relay.
-type gauges struct{ mallocs, writes, short, heap float64 }
-
-// gauges scrapes the relay's admin listener.
-func (s *launched) gauges() (g gauges, err error) {
-	r, err := http.Get("http://" + s.admin + "/metrics")
-	if err != nil {
-		return g, err
-	}
-	defer func() { _ = r.Body.Close() }()
-	want := map[string]*float64{
-		"go_memstats_mallocs_total": &g.mallocs, "sluice_writes_total": &g.writes, "sluice_short_writes_total": &g.short,
-		"go_memstats_heap_alloc_bytes": &g.heap,
-	}
-	for lines := bufio.NewScanner(r.Body); lines.Scan(); {
-		name, value, _ := strings.Cut(lines.Text(), " ")
-		if v := want[name]; v != nil {
-			if *v, err = strconv.ParseFloat(value, 64); err != nil {
-				return g, err
-			}
-			delete(want, name)
-		}
-	}
-	for name := range want {
-		return g, fmt.Errorf("scenario: the relay has no metric %s", name)
-	}
-	return g, nil
-}
-
-// liveHeap returns the bytes that the relay has in use.
-func (s *launched) liveHeap() (float64, error) {
-	for range 2 { // the second collection empties the pools
-		if _, err := relaytest.Get(s.admin, "/debug/pprof/heap?gc=1", loadTimeout); err != nil {
-			return 0, err
-		}
-	}
-	g, err := s.gauges()
-	return g.heap, err
 }
 
 // freePorts returns ports that are currently unused.

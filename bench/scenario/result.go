@@ -1,0 +1,162 @@
+package scenario
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+)
+
+// Result is one round of a load against a target, as the member "results" of results.json has it.
+// Only the fault counts include the warm-up. Values that do not apply are zero or nil.
+type Result struct {
+	Scenario string `json:"scenario"` // the name of the load
+	Title    string `json:"title"`    // for display
+	Target   string `json:"target"`
+	Round    int    `json:"round"` // from 1; a round's targets run back to back
+
+	Consumers int     `json:"consumers"`
+	SizeBytes int     `json:"size_bytes"` // of an event
+	Window    int     `json:"window"`     // events in flight at most, 0 = no bound
+	Rate      float64 `json:"rate"`       // events/s offered by schedule, 0 = as fast as the window allows
+
+	Events      int64 `json:"events"`
+	Deliveries  int64 `json:"deliveries"`
+	Lost        int64 `json:"lost"`
+	Repeated    int64 `json:"repeated"`
+	Disordered  int64 `json:"disordered"`
+	Foreign     int64 `json:"foreign"` // delivered to a consumer that did not ask for it
+	Corrupt     int64 `json:"corrupt"`
+	ConnsLost   int64 `json:"conns_lost"`
+	FailedCalls int64 `json:"failed_calls"` // HTTP requests without a 2xx answer
+
+	Wall      time.Duration `json:"wall_ns"` // first intended publish to last delivery
+	ServerCPU time.Duration `json:"server_cpu_ns"`
+	ClientCPU time.Duration `json:"client_cpu_ns"`
+
+	// Latency has each delivery (or each answer of an ingest), LastLatency the
+	// last delivery of each event; both from the intended time of sending.
+	Latency     Quantiles `json:"latency"`
+	LastLatency Quantiles `json:"last_latency"`
+	// Probe has the answers of the health check during the scenario.
+	Probe *Quantiles `json:"probe,omitempty"`
+
+	AllocsPerDelivery *float64 `json:"allocs_per_delivery,omitempty"`
+	IdleBytesPerConn  *float64 `json:"idle_bytes_per_conn,omitempty"` // growth of the server's RSS
+	PeakRSSBytes      int64    `json:"peak_rss_bytes"`
+
+	// Extra has further numbers by name; the name ends in the unit.
+	Extra map[string]float64 `json:"extra,omitempty"`
+	// Note has the settings of the target, or the reason for Skipped.
+	Note string `json:"note,omitempty"`
+	// Skipped says that the scenario did not run; all numbers are zero.
+	Skipped bool `json:"skipped,omitempty"`
+}
+
+// Quantiles sums up a latency histogram. The zero value has no observation.
+type Quantiles struct {
+	Count int64         `json:"count"`
+	P50   time.Duration `json:"p50_ns"`
+	P90   time.Duration `json:"p90_ns"`
+	P99   time.Duration `json:"p99_ns"`
+	P999  time.Duration `json:"p999_ns"`
+	Max   time.Duration `json:"max_ns"`
+}
+
+// The keys of Result.Extra.
+const (
+	extraHeap        = "heap_bytes_per_conn"
+	extraPerWrite    = "deliveries_per_write"
+	extraShortWrites = "short_writes_percent"
+)
+
+// The measures of a Result, besides the common ones.
+var (
+	achieved           = results.Measure{Name: "achieved", Unit: results.Share} // of the offered rate
+	p90                = results.Measure{Name: "p90", Unit: results.Nanos}
+	p999               = results.Measure{Name: "p99.9", Unit: results.Nanos}
+	healthP99          = results.Measure{Name: "p99 of the health check", Unit: results.Nanos}
+	allocsPerDelivery  = results.Measure{Name: "allocations per delivery", Unit: results.Number}
+	deliveriesPerWrite = results.Measure{Name: "deliveries per write", Unit: results.Count}
+	shortWrites        = results.Measure{Name: "short writes", Unit: results.Share}
+	heapPerConn        = results.Measure{Name: "heap per connection", Unit: results.Bytes}
+	connsLost          = results.Measure{Name: "connections lost", Unit: results.Count}
+)
+
+var errWrongDeliveries = errors.New("wrong deliveries")
+
+// fill copies the client's outcome into the result.
+func (r *Result) fill(out load.Outcome) {
+	r.Events, r.Deliveries = out.Events, out.Deliveries
+	r.Lost = out.Lost
+	r.Repeated = out.Repeated
+	r.Disordered = out.Disordered
+	r.Foreign = out.Foreign
+	r.Corrupt = out.Corrupt
+	r.ConnsLost = out.ConnsLost
+	r.Wall, r.ClientCPU = out.Wall, out.ClientCPU
+	r.Latency, r.LastLatency = quantiles(out.Latency), quantiles(out.LastLatency)
+}
+
+func quantiles(h *load.Histogram) Quantiles {
+	return Quantiles{
+		Count: h.Count(), P50: h.Quantile(0.5), P90: h.Quantile(0.9), P99: h.Quantile(0.99),
+		P999: h.Quantile(0.999), Max: h.Max(),
+	}
+}
+
+// check returns an error that names the faults, if there are any. Lost connections are none,
+// because stalled consumers are meant to be disconnected.
+func (r *Result) check() error {
+	var faults []string
+	add := func(n int64, kind string) {
+		if n != 0 {
+			faults = append(faults, fmt.Sprint(n, " ", kind))
+		}
+	}
+	add(r.Lost, "lost")
+	add(r.Repeated, "repeated")
+	add(r.Disordered, "out of order")
+	add(r.Foreign, "not asked for")
+	add(r.Corrupt, "corrupt")
+	add(r.FailedCalls, "failed requests")
+	if len(faults) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: %s", errWrongDeliveries, strings.Join(faults, ", "))
+}
+
+// values returns the figures that apply to the result, the most telling first.
+func (r *Result) values() []results.Value {
+	events, deliveries := float64(r.Events), float64(r.Deliveries)
+	cpu, seconds := float64(r.ServerCPU), r.Wall.Seconds()
+	values := []results.Value{
+		results.DeliveriesPerSecond.Of(deliveries / seconds), results.CPUPerDelivery.Of(cpu / deliveries),
+		results.P99.Time(r.Latency.P99), results.EventsPerSecond.Of(events / seconds), results.CPUPerEvent.Of(cpu / events),
+		achieved.Of(deliveries / seconds / r.Rate / float64(r.Consumers)),
+		results.P50.Time(r.Latency.P50), p90.Time(r.Latency.P90), p999.Time(r.Latency.P999), results.Slowest.Time(r.Latency.Max),
+		deliveriesPerWrite.Of(r.Extra[extraPerWrite]), shortWrites.Of(r.Extra[extraShortWrites] / 100),
+		heapPerConn.Of(r.Extra[extraHeap]), results.Memory.Of(float64(r.PeakRSSBytes)),
+		connsLost.Of(float64(r.ConnsLost)),
+	}
+	// What does not apply is zero, or was divided by zero.
+	values = slices.DeleteFunc(values, func(v results.Value) bool { return !(v.Value > 0) || math.IsInf(v.Value, 0) })
+	if r.Probe != nil {
+		values = append(values, healthP99.Time(r.Probe.P99))
+	}
+	if r.AllocsPerDelivery != nil {
+		values = append(values, allocsPerDelivery.Of(*r.AllocsPerDelivery))
+	}
+	if r.IdleBytesPerConn != nil {
+		values = append(values, results.MemoryPerConnection.Of(*r.IdleBytesPerConn))
+	}
+	if r.Consumers > 0 {
+		values = append(values, results.Consumers.Of(float64(r.Consumers)))
+	}
+	return values
+}
