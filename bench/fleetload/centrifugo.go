@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/scenario"
 )
 
 const centrifugoPath = "/connection/websocket"
@@ -17,10 +16,10 @@ const centrifugoPath = "/connection/websocket"
 type centrifugo struct{}
 
 func (centrifugo) greet(m *load.Member, r role, _ string) {
-	m.Request, m.Packed = scenario.Upgrade(centrifugoPath, ""), true
-	m.After, m.Ready = messages(`{"id":1,"connect":{}}`), `"connect"`
+	m.Request, m.Packed = load.Upgrade(centrifugoPath, ""), true
+	m.After, m.Ready = load.Messages(`{"id":1,"connect":{}}`), `"connect"`
 	if r.part != publishes {
-		m.After = append(m.After, messages(`{"id":2,"subscribe":{"channel":"`+r.topic()+`"}}`)...)
+		m.After = append(m.After, load.Messages(`{"id":2,"subscribe":{"channel":"`+r.topic()+`"}}`)...)
 		m.Ready = `"id":2,"subscribe"`
 	}
 }
@@ -85,14 +84,14 @@ type centrifugoHistory struct {
 }
 
 func (centrifugoHistory) greet(m *load.Member, r role, _ string) {
-	m.Request, m.Packed = scenario.Upgrade(centrifugoPath+"?format=protobuf", ""), true
+	m.Request, m.Packed = load.Upgrade(centrifugoPath+"?format=protobuf", ""), true
 	commands := connectCommand.append(nil)
 	m.Ready = connectCommand.success()
 	if r.part != publishes {
 		commands = subscribeCommand.append(commands, []byte(r.fleetTopic()))
 		m.Ready = subscribeCommand.success()
 	}
-	m.After = scenario.AppendBinary(nil, commands)
+	m.After = load.AppendBinary(nil, commands)
 }
 
 func (c centrifugoHistory) wrap(dst, event []byte, agent role, question bool) []byte {
@@ -108,7 +107,7 @@ func (c centrifugoHistory) wrap(dst, event []byte, agent role, question bool) []
 }
 
 func (centrifugoHistory) frame(dst, message []byte) []byte {
-	return scenario.AppendBinary(dst, message)
+	return load.AppendBinary(dst, message)
 }
 
 func (centrifugoHistory) ack() string { return lastCommand.success() }

@@ -9,13 +9,13 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/pprof"
 	"strconv"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/scenario"
 )
 
 // connectTimeout allows for that many TLS handshakes on a busy machine.
@@ -173,7 +173,7 @@ func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) 
 	var text, message []byte
 	d := s.Form.contestant(s.Server).dialect
 	k, keeps := d.(keeper)
-	frame := scenario.AppendMessage[[]byte]
+	frame := load.AppendMessage[[]byte]
 	if keeps {
 		frame = k.frame
 	}
@@ -193,10 +193,11 @@ func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) 
 		script.Pong = []byte(`"pong"`)
 		script.Ping = func(dst []byte, agent int32) []byte {
 			text = strconv.AppendInt(append(text[:0], `{"type":"ping","t":`...), e.seq[agent], 10)
-			return scenario.AppendMessage(dst, append(text, '}'))
+			return load.AppendMessage(dst, append(text, '}'))
 		}
 	}
 	if o.Profile != "" && s.Index == 0 {
+		_ = os.MkdirAll(filepath.Dir(o.Profile), 0o755) // Create reports a failure
 		f, createErr := os.Create(o.Profile)
 		if createErr != nil {
 			return nil, createErr

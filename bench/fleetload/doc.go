@@ -2,18 +2,17 @@
 // agents in teams that publish single events, each on its own WebSocket, and
 // consumers that follow a session, a team, all questions or everything.
 //
-// For each server, [Form] and round, [Run] connects the clients once, measures fixed
-// rates, and searches for the highest rate at which routine events and questions
-// stay within their limits. A deployed server then gets an [Overload]. Last, Run
-// measures one step at a [Large] size, and on request the first row of the [Table].
-// The report leads with each deployed server's [Standing].
+// [Fleet.Benchmark] has a load for each [Form]. In each round it connects the clients to a
+// server, measures fixed rates, and searches for the highest rate at which routine events and
+// questions stay within their limits. A deployed server then gets an [Overload]. The form
+// [Streams] has agents that send text, each to two viewers, and [Distant] adds a slow disk and
+// a second fleet to that. One step at a [Large] size and, on request, the first row of the
+// [Table] are measured once.
 //
-// The form [Streams] has another load: agents that send text, each to two viewers.
+// The steps of a round are a [Curve], and all curves are the [Results]. The samples are made
+// from those, for a live run as for a file that [Upgrade] reads.
 //
-// On request, Run adds variants of the deployed relay: one without a delay, and one
-// whose consumers follow over SSE with signed tokens, as the public clients do.
-//
-// [Neighbours] gives each team its own fleet in a relay as it is deployed. One fleet
+// [Fleet.Neighbours] gives each team its own fleet in a relay as it is deployed. One fleet
 // disturbs the relay, and a probe in the calling process times what the others get.
 //
 // [Serial] profiles the relay under the same events and subscriptions, and adds up
@@ -28,10 +27,11 @@
 // event's agent and kind follow from its number, and its intended time from the
 // step's start and rate, so the processes share nothing else.
 //
-// It never starts a server itself (package scenario does) and never touches a
+// It never starts a server or alternates rounds (package runner does), and never touches a
 // socket of the usual load (package load does).
 //
-// Thread rule: Run, Neighbours and Client belong to the goroutine that calls them.
+// Thread rule: a benchmark serves one call of runner.Run, and belongs to its goroutine. Client
+// belongs to the goroutine that calls it.
 //
 // Invariants:
 //

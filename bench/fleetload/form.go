@@ -1,13 +1,16 @@
 package fleetload
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"time"
+
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // Form is how a server is set up, and under which load.
@@ -23,26 +26,33 @@ const (
 	Plain Form = "plain"
 	TLS   Form = "tls"
 	// Streams is deployed too, with another load: the agents of one fleet send text as
-	// they produce it, each to a few viewers. The other forms have the teams' load.
+	// they produce it, each to a few viewers. The forms above have the teams' load.
 	Streams Form = "streams"
+	// Distant is Streams on a relay with a slow disk, where a quiet second fleet asks questions.
+	Distant Form = "distant"
 )
 
 // deployedHistoryBytes is the size that "sluice init" sets.
 const deployedHistoryBytes = 1 << 30
 
 // forms is in the order of the report.
-var forms = []Form{Deployed, Streams, Plain, TLS}
+var forms = []Form{Deployed, Streams, Distant, Plain, TLS}
 
 func (f Form) title() string {
-	return map[Form]string{Deployed: "Teams", Plain: "Teams in memory, plain", TLS: "Teams in memory, TLS", Streams: "Streams"}[f]
+	return map[Form]string{
+		Deployed: "Teams", Plain: "Teams in memory, plain", TLS: "Teams in memory, TLS",
+		Streams: "Streams", Distant: "Streams with a second fleet and a sync of " + results.Nanos.Text(float64(distantSync)),
+	}[f]
 }
 
 // isDeployed reports whether the relay has tokens and a synced history.
-func (f Form) isDeployed() bool { return f == Deployed || f == Streams }
+func (f Form) isDeployed() bool { return f == Deployed || f.hasStreams() }
+
+func (f Form) hasStreams() bool { return f == Streams || f == Distant }
 
 // shape returns the agents and consumers, for a fleet of that many consumers.
 func (f Form) shape(consumers int) Shape {
-	if f == Streams {
+	if f.hasStreams() {
 		return streamsOf(consumers)
 	}
 	return shapeOf(consumers)
@@ -50,7 +60,7 @@ func (f Form) shape(consumers int) Shape {
 
 // delay returns how long routine events may wait, where they do.
 func (f Form) delay() time.Duration {
-	if f == Streams {
+	if f.hasStreams() {
 		return streamDelay
 	}
 	return delay
@@ -58,7 +68,7 @@ func (f Form) delay() time.Duration {
 
 // routineLimit returns the bound on the p99 of routine events at a sustained rate.
 func (f Form) routineLimit() time.Duration {
-	if f == Streams {
+	if f.hasStreams() {
 		return streamLimit
 	}
 	return routineLimit
@@ -71,6 +81,8 @@ func (f Form) fixedRates() []float64 {
 		return []float64{quietRate, commonRate}
 	case Streams:
 		return []float64{lowStreamRate, highStreamRate}
+	case Distant:
+		return []float64{highStreamRate}
 	}
 	return []float64{commonRate}
 }
@@ -82,60 +94,70 @@ func (f Form) servers() []contestant {
 		return deployedServers
 	case Streams:
 		return streamServers
+	case Distant:
+		return distantServers
+	case TLS:
+		return tlsServers
 	}
-	return memoryServers
+	return plainServers
 }
 
-// server returns one of the contestants.
+// contestant returns one of the contestants.
 func (f Form) contestant(name string) *contestant {
 	all := f.servers()
 	return &all[slices.IndexFunc(all, func(s contestant) bool { return s.name == name })]
 }
 
-// environment returns a server's variables. For one with a history, it makes s.dir,
-// and for one with signed tokens s.signingKey.
-func (s *stage) environment(shape Shape) (env []string, err error) {
-	o := s.options
-	_, keeps := s.contestant.dialect.(keeper)
+// signingKeyFile, in a relay's directory, has the key that signs its consumers' tokens.
+const signingKeyFile = "issuer.key"
+
+// spec describes the server.
+func (s setup) spec() server.Spec {
+	c := s.contestant
+	spec := server.Spec{Name: c.name, Program: c.program, TLS: s.form != Plain, Env: slices.Clone(c.env)}
 	switch {
-	case keeps:
-		s.dir, err = os.MkdirTemp("", "sluicebench")
-		return append([]string{"BENCH_DATA=" + strconv.Quote(s.dir)}, s.contestant.env...), err // NATS parses the value
-	case !s.contestant.isRelay() && s.form == Deployed:
-		return slices.Concat(s.contestant.env, []string{"BENCH_FLEETS=1"}), nil
-	case !s.contestant.isRelay():
-		return s.contestant.env, nil
+	case !c.isRelay() && s.form == Deployed:
+		spec.Env = append(spec.Env, "BENCH_FLEETS=1") // for Bun's script
+	case !c.isRelay():
 	case !s.form.isDeployed():
 		// A loop on a client's core would starve the client, whose lag counts as the relay's.
-		loops := fmt.Sprint("SLUICE_LOOPS=", max(runtime.NumCPU()-o.Clients, 1))
-		return append([]string{loops, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)}, o.Env...), nil
+		loops := max(runtime.NumCPU()-s.options.Clients, 1)
+		spec.Env = []string{fmt.Sprint("SLUICE_LOOPS=", loops), fmt.Sprint("AEP_MAX_SESSIONS=", 2*s.shape.Agents)}
+	default:
+		history := historyBytes(s.shape)
+		if s.act == "" {
+			history = max(history, deployedHistoryBytes)
+		}
+		spec.Prepare = s.writeAccess
+		spec.Env = []string{fmt.Sprintf("SLUICE_HISTORY=%dMiB", history>>20)}
+		if c.delayed {
+			spec.Env = append(spec.Env, fmt.Sprint("SLUICE_DELAY=", s.form.delay()))
+		}
 	}
-	s.dir, err = os.MkdirTemp("", "sluicebench")
-	if err != nil {
-		return nil, err
+	if s.form == Distant {
+		spec.Distance.Sync = distantSync
 	}
-	history := max(deployedHistoryBytes, historyBytes(shape))
-	if s.act != "" {
-		history = historyBytes(shape)
+	return spec
+}
+
+// writeAccess is the server.Spec.Prepare of a relay with tokens.
+func (s setup) writeAccess(_ context.Context, at *server.Server) (env []string, err error) {
+	shape, access := s.shape, filepath.Join(at.Dir, "access.toml")
+	if s.form == Distant {
+		shape.Teams++
 	}
-	access := filepath.Join(s.dir, "access.toml")
-	env = []string{
-		"SLUICE_ACCESS=" + access,
-		"SLUICE_DATA=" + filepath.Join(s.dir, "data"),
-		fmt.Sprintf("SLUICE_HISTORY=%dMiB", history>>20),
-		"AEP_MAX_SESSIONS=500", // the default, which scenario.Launch overrides
-	}
-	if s.contestant.delayed {
-		env = append(env, fmt.Sprint("SLUICE_DELAY=", s.form.delay()))
-	}
-	var issuerTable []byte
+	text := accessFile(shape)
 	if s.contestant.signsTokens {
-		s.signingKey, issuerTable, err = newIssuerKey(access)
+		key, table, err := newIssuerKey(access)
 		if err != nil {
 			return nil, err
 		}
+		if err := os.WriteFile(filepath.Join(at.Dir, signingKeyFile), key, 0o600); err != nil {
+			return nil, err
+		}
+		text = append(text, table...)
 	}
-	return append(env, o.Env...), os.WriteFile(access, append(accessFile(shape), issuerTable...), 0o600)
+	return []string{"SLUICE_ACCESS=" + access}, os.WriteFile(access, text, 0o600)
 }
 
 // historyBytes is small enough for a noisy fleet to fill in seconds. A fleet's

@@ -1,13 +1,9 @@
 package fleetload
 
-import (
-	"cmp"
-	"context"
-)
-
 const (
 	// largeLabel is the part that measures Large.
 	largeLabel = "large"
+	largeTitle = "Teams, large"
 
 	// Its size is a multiple of largeStride, and at most maxLarge.
 	largeStride, maxLarge = 50, 50_000
@@ -37,44 +33,4 @@ func (l limits) mostConsumers(bound, clients int) int {
 		}
 	}
 	return MinConsumers
-}
-
-// measure runs the step on each server until the context ends. It returns the relay's failure.
-func (l *Large) measure(ctx context.Context, o Options, servers []*contestant) (failed error) {
-	o.Consumers = readLimits().mostConsumers(o.Large, o.Clients)
-	l.Shape = shapeOf(o.Consumers)
-	for _, contestant := range servers {
-		s := &stage{options: &o, contestant: contestant, form: Deployed, large: true}
-		c := &Curve{Server: contestant.name, Form: Deployed, Round: 1}
-		err := s.fixed(ctx, c, o.longStep(), []float64{o.usualRate()})
-		s.close()
-		if ctx.Err() != nil {
-			break
-		}
-		failed = cmp.Or(failed, s.note(c, err))
-		l.Curves = append(l.Curves, c)
-	}
-	return failed
-}
-
-// write writes the steps, if the run has any.
-func (l *Large) write(p *page) {
-	if len(l.Curves) == 0 {
-		return
-	}
-	p.linef("\n## %d consumers\n", l.Shape.consumers())
-	p.linef("One step of the teams' load, with %d agents in %d teams: %d connections. That is as many as this machine's limits allow, up to %d consumers.",
-		l.Shape.Agents, l.Shape.Teams, l.Shape.connections(), maxLarge)
-	var rows []fixedRow
-	for _, c := range l.Curves {
-		if len(c.Fixed) > 0 {
-			rows = append(rows, fixedRow{contestant: Deployed.contestant(c.Server), rate: c.Fixed[0].Rate, at: c.Fixed})
-		}
-	}
-	writeFixed(p, rows)
-	for _, c := range l.Curves {
-		if c.Note != "" {
-			p.linef("\nLeft out, %s: %s.", c.Server, c.Note)
-		}
-	}
 }

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"syscall"
+
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 const (
@@ -62,7 +64,7 @@ func (l limits) fit(connections, clients int) (int, error) {
 		clients = min(max(l.cores/2, (connections+clientConnections-1)/clientConnections), maxClients)
 	}
 	if clients < 1 || clients > maxClients {
-		return 0, fmt.Errorf("%w: the number of clients must be 1 to %d, not %d", ErrOptions, maxClients, clients)
+		return 0, fmt.Errorf("%w: the number of clients must be 1 to %d, not %d", runner.ErrOptions, maxClients, clients)
 	}
 	var advice []string
 	check := func(have, need int, format string) {

@@ -1,25 +1,19 @@
 package fleetload
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
+	"slices"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
-const (
-	// The teams' CPU is compared at commonRate, and in the deployed form also at quietRate.
-	quietRate, commonRate = 200, 1000
-
-	// maxRepeats is how often a disturbed step is repeated.
-	maxRepeats = 2
-)
+// The teams' CPU is compared at commonRate, and in the deployed form also at quietRate.
+const quietRate, commonRate = 200, 1000
 
 // measure fills in a curve. earlier is the server's median round so far, or nil.
 func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
-	defer s.close()
 	o := s.options
 	if len(o.Rates) > 0 {
 		err := s.fixed(ctx, c, o.Step, o.Rates)
@@ -41,12 +35,15 @@ func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
 	if err := s.fixed(ctx, c, o.fixedStep(), c.withinReach(doubtful)); err != nil {
 		return err
 	}
-	if s.contestant.isVariant {
+	if !s.hasOverload() {
 		return nil
 	}
 	highest, _ := lastAt(c.Points, c.Highest)
 	return s.overload(ctx, c, highest)
 }
+
+// hasOverload reports whether an overload follows the search.
+func (s setup) hasOverload() bool { return !s.contestant.isVariant && s.form != Distant }
 
 // fixedRates splits the form's fixed rates after the one at which the search begins.
 func (s *stage) fixedRates() (likely, doubtful []float64) {
@@ -76,7 +73,7 @@ func (c *Curve) withinReach(rates []float64) (within []float64) {
 // fixed adds a step at each rate.
 func (s *stage) fixed(ctx context.Context, c *Curve, length time.Duration, rates []float64) error {
 	for _, rate := range rates {
-		p, err := s.try(ctx, c, offer{rate: rate, length: length}, false)
+		p, err := s.try(ctx, c, offer{rate: rate, length: length})
 		if err != nil {
 			return err
 		}
@@ -97,7 +94,7 @@ func (s *stage) search(ctx context.Context, c, earlier *Curve) error {
 		if rate == 0 {
 			return nil
 		}
-		p, err := s.try(ctx, c, offer{rate: rate, length: o.Step}, true)
+		p, err := s.try(ctx, c, offer{rate: rate, length: o.Step, searching: true})
 		if err != nil {
 			return err
 		}
@@ -110,7 +107,7 @@ func (s *stage) overload(ctx context.Context, c *Curve, highest Point) error {
 	if !s.form.isDeployed() || highest.Deliveries == 0 {
 		return nil
 	}
-	p, err := s.try(ctx, c, overloadOf(highest.Rate, s.options.longStep()), false)
+	p, err := s.try(ctx, c, overloadOf(highest.Rate, s.options.longStep()))
 	if err != nil {
 		return err
 	}
@@ -118,50 +115,38 @@ func (s *stage) overload(ctx context.Context, c *Curve, highest Point) error {
 	return nil
 }
 
-// try measures a step that the hypervisor does not disturb.
-func (s *stage) try(ctx context.Context, c *Curve, of offer, searching bool) (Point, error) {
-	p, err := c.undisturbed(searching, func() (Point, error) { return s.step(ctx, of) })
-	if errors.Is(err, scenario.ErrUnavailable) {
-		err = fmt.Errorf("%s is not installed", s.contestant.title)
+// try measures a step that the hypervisor does not disturb, and keeps its other attempts in c.
+func (s *stage) try(ctx context.Context, c *Curve, of offer) (Point, error) {
+	if err := s.open(ctx); err != nil { // first, so that a profile has only the step
+		return Point{}, err
 	}
-	return p, err
+	var attempts []Point
+	best, err := runner.Step(s.trial, cmp.Or(s.options.ProfileName, s.label()), func(func() float64) (Point, error) {
+		p, err := s.step(ctx, of)
+		attempts = append(attempts, p)
+		return p, err
+	}, func(p Point) bool {
+		// To repeat an incomplete step takes a new server, which a profile cannot follow.
+		return (of.searching && p.sustained()) || (!p.complete() && s.trial.Options.ProfileDir != "")
+	})
+	if err == nil {
+		c.Discarded = append(c.Discarded, slices.DeleteFunc(attempts, func(p Point) bool { return p == best })...)
+	}
+	return best, err
 }
 
-// planned returns how long a round takes if the search uses its budget, and the server
-// keeps its highest rate in the overload. Starting, connecting and doubtful fixed rates
-// are not in it.
-func (s *stage) planned(round int) time.Duration {
-	o := s.options
-	likely, _ := s.fixedRates()
-	sum := o.warmUpLength() + time.Duration(len(likely))*o.fixedStep() + o.budget(round)
-	if s.form.isDeployed() && !s.contestant.isVariant {
-		sum += time.Duration(overloadFactor * float64(o.longStep()))
+// step measures one rate. A wrong delivery is an error.
+func (s *stage) step(ctx context.Context, of offer) (Point, error) {
+	if err := s.open(ctx); err != nil {
+		return Point{}, err
 	}
-	return sum
-}
-
-// undisturbed plays a step, and again while the hypervisor disturbs it. It returns
-// the least disturbed, and keeps the others in c. A search takes any step that is
-// sustained, since stolen time cannot have helped it. A wrong delivery is an error.
-func (c *Curve) undisturbed(searching bool, play func() (Point, error)) (best Point, err error) {
-	for try := range 1 + maxRepeats {
-		p, err := play()
-		if err != nil {
-			return p, err
-		}
-		if p.wrong() > 0 {
-			return p, fmt.Errorf("at %.0f events a second: %s", p.Rate, p.faults())
-		}
-		passed := searching && p.sustained()
-		if try == 0 || passed || p.Stolen < best.Stolen {
-			best, p = p, best
-		}
-		if try > 0 {
-			c.Discarded = append(c.Discarded, p)
-		}
-		if passed || !best.disturbed() {
-			break
-		}
+	first := s.next
+	p, err := s.play(ctx, of, true)
+	if err != nil {
+		return p, err
 	}
-	return best, nil
+	p.Needed = s.neededWrites(first, of)
+	s.trial.Logf("%s: %s", s.title(), p)
+	s.settled = p.complete()
+	return p, p.check()
 }

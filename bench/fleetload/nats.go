@@ -10,7 +10,6 @@ import (
 	"strconv"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/scenario"
 )
 
 const (
@@ -35,8 +34,8 @@ func greetNATS(m *load.Member, subject string) {
 	if subject != "" {
 		text += "SUB " + subject + " 1\r\n"
 	}
-	m.Request = scenario.Upgrade("/", "")
-	m.After, m.Ready = messages(text+"PING\r\n"), "PONG"
+	m.Request = load.Upgrade("/", "")
+	m.After, m.Ready = load.Messages(text+"PING\r\n"), "PONG"
 	m.Packed = true
 }
 
@@ -82,7 +81,7 @@ func (j jetStream) wrap(dst, event []byte, agent role, question bool) []byte {
 	return appendPayload(dst, event)
 }
 
-func (jetStream) frame(dst, message []byte) []byte { return scenario.AppendBinary(dst, message) }
+func (jetStream) frame(dst, message []byte) []byte { return load.AppendBinary(dst, message) }
 
 // ack is how a success begins. A refusal begins with its error.
 func (jetStream) ack() string { return `{"stream":` }

@@ -4,13 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
@@ -29,20 +31,21 @@ const (
 // The full table, whose steps have 600 questions, and a smoke test with
 // meaningless figures.
 var (
-	StandardNeighbours = Options{Consumers: StandardConsumers, Rounds: 1, Step: 7500 * time.Millisecond}
-	QuickNeighbours    = Options{Consumers: MinConsumers, Clients: 1, Rounds: 1, Step: 200 * time.Millisecond}
+	StandardNeighbours = Fleet{Consumers: StandardConsumers, Rounds: 1, Step: 7500 * time.Millisecond}
+	QuickNeighbours    = Fleet{Consumers: MinConsumers, Clients: 1, Rounds: 1, Step: 200 * time.Millisecond}
 )
 
 // Table is what one fleet's acts cost the other fleets.
 type Table struct {
 	Shape Shape         `json:"fleet"`
 	Step  time.Duration `json:"step_ns"`
-	Rows  []Row         `json:"rows"` // each round begins with the calm one
+	Rows  []Row         `json:"rows"` // each round has a calm one
 }
 
 // Row is the step of one act, on a new relay.
 type Row struct {
-	Act string `json:"act"`
+	Act   string `json:"act"`
+	Round int    `json:"round"`
 
 	// Of the other fleets.
 	Usual      Point  `json:"usual_load"`
@@ -66,33 +69,26 @@ type Row struct {
 	Fault       string        `json:"fault,omitempty"` // why figures are missing
 }
 
-// Neighbours measures the acts that o.Only names, or all of them. A missed goal
-// is no error. The table is nil with any error but ErrRelay.
-func Neighbours(ctx context.Context, o Options) (*Table, error) {
-	selected, err := actsNamed(o.Only)
+// Neighbours returns the benchmark of the acts that f.Only names, or of all. A missed goal is no error.
+func (f Fleet) Neighbours() (b runner.Benchmark, err error) {
+	selected, err := actsNamed(f.Only)
 	if err != nil {
-		return nil, err
+		return b, err
 	}
-	err = o.check()
-	if err != nil {
-		return nil, err
+	if err := f.check(); err != nil {
+		return b, err
 	}
-	shape := shapeOf(o.Consumers)
-	o.Clients, err = readLimits().fit(shape.connections()+noisySockets(shape), o.Clients)
-	if err != nil {
-		return nil, err
+	t := &Table{Shape: shapeOf(f.Consumers), Step: f.Step}
+	f.Clients, err = readLimits().fit(t.Shape.connections()+noisySockets(t.Shape), f.Clients)
+	b = runner.Benchmark{Layout: results.Layout{Name: "neighbours", Title: "Noisy neighbours", Tables: t.tables()}, Rounds: f.Rounds}
+	b.Finish = func(_ *results.Run, own *results.Benchmark) {
+		own.Servers = shownServers[:1]
+		t.addSamples((*sampleList)(&own.Samples))
 	}
-	if _, err := exec.LookPath(o.Relay); err != nil {
-		return nil, err
+	for _, a := range selected {
+		b.Loads = append(b.Loads, t.load(&f, a))
 	}
-	t := &Table{Shape: shape, Step: o.Step}
-	for range o.Rounds {
-		err = errors.Join(err, t.addRound(ctx, &o, selected))
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-	}
-	return t, err
+	return b, err
 }
 
 // actsNamed returns the calm act and those with these names; all for none.
@@ -103,7 +99,7 @@ func actsNamed(names []string) ([]act, error) {
 	}
 	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return nil, fmt.Errorf("%w: no row is called %q: name one of %s", ErrOptions, name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("%w: no row is called %q: name one of %s", runner.ErrOptions, name, strings.Join(known, ", "))
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(acts), func(a act) bool {
@@ -111,12 +107,13 @@ func actsNamed(names []string) ([]act, error) {
 	}), nil
 }
 
-// addRound adds a row for each act. A relay that breaks under an act gets a row
-// that says so. The error is ErrRelay if it fails while calm or delivers incorrectly.
-func (t *Table) addRound(ctx context.Context, o *Options, selected []act) (failed error) {
-	for _, a := range selected {
-		row := Row{Act: a.name}
-		err := t.measure(ctx, o, a, &row)
+// load returns the load that adds an act's rows. A relay that breaks under an act gets a row
+// that says so. The run fails only if it breaks while calm, or delivers incorrectly.
+func (t *Table) load(f *Fleet, a act) runner.Load {
+	part := setup{options: f, contestant: Deployed.contestant(sluiceDelay), form: Deployed, shape: t.Shape, act: a.name}
+	play := func(ctx context.Context, trial *runner.Trial) error {
+		row := Row{Act: a.name, Round: trial.Round}
+		err := t.measure(ctx, &stage{setup: part, trial: trial}, a, &row)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -124,22 +121,20 @@ func (t *Table) addRound(ctx context.Context, o *Options, selected []act) (faile
 			row.Fault = err.Error()
 		}
 		t.Rows = append(t.Rows, row)
-		o.logf("%-18s p99 of questions %s; %s", a.name, millis(row.Questions.P99), t.verdict(len(t.Rows)-1))
+		trial.Logf("%s: p99 of questions %s", a.name, millis(row.Questions.P99))
 		if err != nil && a.name == calmAct {
-			return fmt.Errorf("%w: %s: %w", ErrRelay, a.name, err)
+			return err
 		}
-		if row.Usual.wrong() > 0 {
-			failed = errors.Join(failed, fmt.Errorf("%w: %s: %s", ErrRelay, a.name, row.Usual.faults()))
-		}
+		return row.Usual.check()
 	}
-	return failed
+	return runner.Load{Name: a.load(), Servers: []server.Spec{part.spec()}, Open: runner.EachRound(play)}
 }
 
 // measure fills in a row. A flood first runs on a relay of its own, which has the
 // same consumers but has never seen another fleet publish.
-func (t *Table) measure(ctx context.Context, o *Options, a act, row *Row) error {
+func (t *Table) measure(ctx context.Context, s *stage, a act, row *Row) error {
 	if a.floods {
-		err := deploy(ctx, o, a, func(s *stage, n *noise) (err error) {
+		err := s.deploy(ctx, func(n *noise) (err error) {
 			stop := n.start(ctx, a)
 			defer stop()
 			var deliveries float64
@@ -152,8 +147,9 @@ func (t *Table) measure(ctx context.Context, o *Options, a act, row *Row) error 
 			return fmt.Errorf("alone: %w", err)
 		}
 	}
+	// An act leaves its marks, so a repeat needs a new relay, which runner.Step could not profile.
 	step := func(row *Row) error {
-		return deploy(ctx, o, a, func(s *stage, n *noise) error { return s.disturb(ctx, n, a, t.Step, row) })
+		return s.deploy(ctx, func(n *noise) error { return s.disturb(ctx, n, a, t.Step, row) })
 	}
 	again := *row
 	err := step(row)
@@ -178,21 +174,18 @@ func (s *stage) read(length time.Duration) error {
 	return err
 }
 
-// deploy calls use with a new relay in the deployed form. The fleets are connected
-// to it, and have published nothing.
-func deploy(ctx context.Context, o *Options, a act, use func(*stage, *noise) error) error {
-	s := &stage{options: o, contestant: serverNamed(sluiceDelay), form: Deployed, act: a.name}
-	defer s.close()
-	err := s.connect(ctx)
+// deploy calls use with a new relay. The fleets are connected to it, and have published nothing.
+func (s *stage) deploy(ctx context.Context, use func(*noise) error) error {
+	if err := s.connect(ctx); err != nil {
+		return err
+	}
+	events, err := newEvents(s.shape)
 	if err != nil {
 		return err
 	}
-	n, err := newNoise(s)
-	if err != nil {
-		return err
-	}
+	n := &noise{caller: newCaller(s.trial.Server), shape: s.shape, events: events}
 	defer n.close()
-	return use(s, n)
+	return use(n)
 }
 
 // disturb plays the usual load, the probe and an act together.
@@ -211,7 +204,8 @@ func (s *stage) disturb(ctx context.Context, n *noise, a act, length time.Durati
 			return fmt.Errorf("preparing: %w", err)
 		}
 	}
-	growth := watchMemory(ctx, s.process.PID)
+	defer s.trial.Profile(s.label())()
+	growth := watchMemory(ctx, s.trial.Server.PID())
 	stop := n.start(ctx, a)
 	var others sync.WaitGroup
 	var playErr, rateErr error
@@ -249,7 +243,7 @@ func (s *stage) noisyRates(wait func()) (events, deliveries float64, err error) 
 type relayCounts struct{ published, deliveries float64 }
 
 func (s *stage) counts() (c relayCounts, err error) {
-	page, err := relaytest.Get(s.process.Admin, "/metrics", callTimeout)
+	page, err := relaytest.Get(s.trial.Server.Admin, "/metrics", callTimeout)
 	if err != nil {
 		return c, err
 	}

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 )
 
@@ -55,6 +55,9 @@ var acts = []act{
 	{name: "filters", title: "opens sockets with filters of 55 KB", counts: "sockets", ends: true, run: leakFilters, workers: 1},
 }
 
+// load returns the name of the act's samples.
+func (a act) load() string { return "One fleet " + a.title }
+
 // noise is the noisy fleet's client.
 type noise struct {
 	// Immutable once the act is prepared.
@@ -65,16 +68,6 @@ type noise struct {
 
 	// Atomic.
 	done, refused atomic.Int64
-}
-
-func newNoise(s *stage) (n *noise, err error) {
-	n = &noise{shape: shapeOf(s.options.Consumers)}
-	n.events, err = newEvents(n.shape)
-	if err != nil {
-		return nil, err
-	}
-	n.caller, err = newCaller(s.process)
-	return n, err
 }
 
 // noisySockets is how many sockets an act opens at most. A small fleet scales
@@ -163,14 +156,14 @@ func floodSocket(ctx context.Context, n *noise) error {
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { _ = l.NetConn().Close() })()
+	defer context.AfterFunc(ctx, func() { _ = l.raw.NetConn().Close() })()
 	go l.discard()
 	next := n.source()
 	for out := []byte(nil); ; out = out[:0] {
 		for len(out) < 64<<10 {
-			out = scenario.AppendMessage(out, next())
+			out = load.AppendMessage(out, next())
 		}
-		if _, err := l.Write(out); err != nil {
+		if _, err := l.raw.Write(out); err != nil {
 			return fmt.Errorf("the flood ended early: %w", err)
 		}
 	}
@@ -237,7 +230,7 @@ func openQuestions(ctx context.Context, n *noise) error {
 		var body []byte
 		for range 50 {
 			number++
-			body = appendQuestion(body, fmt.Sprint("again-", number))
+			body = appendQuestion(body, fmt.Sprint("again-", number), 0)
 		}
 		return n.post(ctx, noisyGrant, "/events", asEvents, body)
 	})

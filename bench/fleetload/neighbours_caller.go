@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,11 +13,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/coder/websocket"
+
+	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // callTimeout is how long an answer may take before it counts as refused.
 const callTimeout = 10 * time.Second
+
+// maxFrameBytes bounds a message from the relay.
+const maxFrameBytes = 64 << 20
 
 // The headers of requests with a body.
 var (
@@ -34,17 +39,16 @@ type caller struct {
 	http *http.Client
 
 	// Guarded by mu.
-	mu    sync.Mutex
-	conns []net.Conn
+	mu      sync.Mutex
+	conns   []net.Conn
+	sockets []*websocket.Conn // on some of conns; the garbage collector would close them
 }
 
-func newCaller(relay scenario.Server) (*caller, error) {
-	config, err := trusting(relay.Cert)
-	if err != nil {
-		return nil, err
-	}
+func newCaller(relay *server.Server) *caller {
+	config := relay.TLS()
+	config.CurvePreferences = []tls.CurveID{tls.X25519} // the cheapest: handshakes are not measured
 	transport := &http.Transport{TLSClientConfig: config, MaxIdleConnsPerHost: 64, DisableCompression: true}
-	return &caller{addr: relay.Addr, tls: config, http: &http.Client{Transport: transport}}, nil
+	return &caller{addr: relay.Addr, tls: config, http: &http.Client{Transport: transport}}
 }
 
 // close resets all connections, so that the relay reads nothing more from them.
@@ -55,7 +59,10 @@ func (c *caller) close() {
 	for _, conn := range c.conns {
 		_ = conn.Close()
 	}
-	c.conns = nil
+	for _, ws := range c.sockets {
+		_ = ws.CloseNow()
+	}
+	c.conns, c.sockets = nil, nil
 }
 
 // post sends a body. Any status but 2xx is an error.
@@ -98,18 +105,26 @@ type link struct {
 	in *bufio.Reader
 }
 
-// open sends the head of a request on a new link, whose deadline is callTimeout away.
-func (c *caller) open(head []byte) (link, error) {
+// dial opens a connection whose deadline is callTimeout away.
+func (c *caller) dial() (*tls.Conn, error) {
 	conn, err := net.DialTimeout("tcp", c.addr, callTimeout)
 	if err != nil {
-		return link{}, err
+		return nil, err
 	}
 	_ = conn.(*net.TCPConn).SetLinger(0)
 	_ = conn.SetDeadline(time.Now().Add(callTimeout))
 	c.mu.Lock()
 	c.conns = append(c.conns, conn)
 	c.mu.Unlock()
-	secure := tls.Client(conn, c.tls)
+	return tls.Client(conn, c.tls), nil
+}
+
+// open sends the head of a request on a new link.
+func (c *caller) open(head []byte) (link, error) {
+	secure, err := c.dial()
+	if err != nil {
+		return link{}, err
+	}
 	_, err = secure.Write(head)
 	return link{secure, bufio.NewReader(secure)}, err
 }
@@ -123,63 +138,57 @@ func (l link) expect(status int) error {
 	return err
 }
 
+// openSocket is a WebSocket that stays open until its caller closes.
+type openSocket struct {
+	ws  *websocket.Conn
+	raw *tls.Conn // takes whole frames, many in one write
+}
+
 // socket opens a WebSocket without a deadline. It sends the texts, and reads up to
 // the first frame of the type ready.
-func (c *caller) socket(grant, ready string, texts ...string) (link, error) {
-	l, err := c.open(scenario.Upgrade("/socket", tokenOf(grant)))
-	if err == nil {
-		err = l.expect(http.StatusSwitchingProtocols)
+func (c *caller) socket(grant, ready string, texts ...string) (s openSocket, err error) {
+	s.raw, err = c.dial()
+	if err != nil {
+		return s, err
 	}
+	transport := &http.Transport{DialTLSContext: func(context.Context, string, string) (net.Conn, error) { return s.raw, nil }}
+	s.ws, _, err = websocket.Dial(context.Background(), "wss://"+c.addr+"/socket", &websocket.DialOptions{
+		HTTPClient: &http.Client{Transport: transport}, HTTPHeader: http.Header{"Authorization": {"Bearer " + tokenOf(grant)}},
+	})
 	if err == nil {
-		_, err = l.Write(messages(texts...))
+		c.mu.Lock()
+		c.sockets = append(c.sockets, s.ws)
+		c.mu.Unlock()
+		s.ws.SetReadLimit(maxFrameBytes)
+		_, err = s.raw.Write(load.Messages(texts...))
 	}
 	var text []byte
 	for err == nil && !bytes.Contains(text, []byte(`"type":"`+ready+`"`)) {
-		text, err = l.frame(text)
+		text, err = s.next()
 		if bytes.Contains(text, []byte(`"type":"error"`)) {
 			err = errors.New(string(text))
 		}
 	}
 	if err != nil {
-		return l, fmt.Errorf("a socket of %s: %w", grant, err)
+		return s, fmt.Errorf("a socket of %s: %w", grant, err)
 	}
-	return l, l.SetDeadline(time.Time{})
+	return s, s.raw.SetDeadline(time.Time{})
 }
 
-// frame returns the payload of the next WebSocket frame, and reuses buf for it.
-// It answers a ping.
-func (l link) frame(buf []byte) ([]byte, error) {
-	const ping, pong = 0x89, 0x8a
-	var head, extended [8]byte
-	_, err := io.ReadFull(l.in, head[:2])
-	if err != nil {
-		return nil, err
-	}
-	size := uint64(head[1] & 0x7f)
-	switch size { // RFC 6455, section 5.2
-	case 126:
-		_, err = io.ReadFull(l.in, extended[6:])
-		size = binary.BigEndian.Uint64(extended[:])
-	case 127:
-		_, err = io.ReadFull(l.in, extended[:])
-		size = binary.BigEndian.Uint64(extended[:])
-	}
-	if err != nil {
-		return nil, err
-	}
-	payload := bytes.NewBuffer(buf[:0])
-	_, err = io.CopyN(payload, l.in, int64(size))
-	if err == nil && head[0] == ping { // a mask of zeros leaves the payload as it is
-		_, err = l.Write(append([]byte{pong, 0x80 | head[1], 0, 0, 0, 0}, payload.Bytes()...))
-	}
-	return payload.Bytes(), err
+// next returns the next message.
+func (s openSocket) next() ([]byte, error) {
+	_, text, err := s.ws.Read(context.Background())
+	return text, err
 }
 
-// discard reads until the link ends.
-func (l link) discard() {
-	text, err := l.frame(nil)
-	for err == nil {
-		text, err = l.frame(text)
+// discard reads until the socket ends.
+func (s openSocket) discard() {
+	for {
+		_, message, err := s.ws.Reader(context.Background())
+		if err != nil {
+			return
+		}
+		_, _ = io.Copy(io.Discard, message) // the next Reader fails too
 	}
 }
 
@@ -198,9 +207,9 @@ func appendEvent(dst []byte, session string, seq int, kind, data string) []byte 
 	return fmt.Appendf(dst, format, session, seq, kind, time.Now().UTC().Format(time.RFC3339), data)
 }
 
-// appendQuestion appends a question that begins a session.
-func appendQuestion(dst []byte, session string) []byte {
-	return appendEvent(dst, session, 0, "attention.requested", `{"kind":"permission","prompt":"Deploy?"}`)
+// appendQuestion appends a question. One whose seq is 0 begins its session.
+func appendQuestion(dst []byte, session string, seq int) []byte {
+	return appendEvent(dst, session, seq, "attention.requested", `{"kind":"permission","prompt":"Deploy?"}`)
 }
 
 // toolCalls returns an OTLP export of tool calls, each in a trace of its own. The

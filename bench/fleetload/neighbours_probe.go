@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 )
 
@@ -114,19 +114,15 @@ type probe struct {
 	*caller
 	length          time.Duration
 	grants          []string
-	askers          []link // by fleet, like grants
+	askers          []openSocket // by fleet, like grants
 	questions, rows *series
 }
 
 // newProbe stores each fleet's oldest events, and connects its asker, its consumer
 // of questions and its watcher of rows.
 func newProbe(ctx context.Context, s *stage, length time.Duration) (*probe, error) {
-	c, err := newCaller(s.process)
-	if err != nil {
-		return nil, err
-	}
-	p := &probe{caller: c, length: length, questions: newSeries(questionRate, length), rows: newSeries(questionRate, length)}
-	for i := range min(shapeOf(s.options.Consumers).Teams-1, maxProbedFleets) {
+	p := &probe{caller: newCaller(s.trial.Server), length: length, questions: newSeries(questionRate, length), rows: newSeries(questionRate, length)}
+	for i := range min(s.shape.Teams-1, maxProbedFleets) {
 		if err := p.join(ctx, name('t', noisyTeam+1+i)); err != nil {
 			p.close()
 			return nil, err
@@ -143,6 +139,16 @@ func (p *probe) join(ctx context.Context, grant string) error {
 	if err := p.post(ctx, grant, "/events", asEvents, oldest); err != nil {
 		return err
 	}
+	watcher, err := p.socket(grant, sessions.SnapshotEnd, consumerHello, watchAll)
+	if err != nil {
+		return err
+	}
+	go noteQuestions(watcher, p.rows)
+	return p.addAsker(grant)
+}
+
+// addAsker connects a fleet's asker and its consumer of questions.
+func (p *probe) addAsker(grant string) error {
 	asker, err := p.socket(grant, "hello", emitterHello)
 	if err != nil {
 		return err
@@ -151,22 +157,17 @@ func (p *probe) join(ctx context.Context, grant string) error {
 	if err != nil {
 		return err
 	}
-	watcher, err := p.socket(grant, sessions.SnapshotEnd, consumerHello, watchAll)
-	if err != nil {
-		return err
-	}
 	go asker.discard()
 	go noteQuestions(consumer, p.questions)
-	go noteQuestions(watcher, p.rows)
 	p.grants = append(p.grants, grant)
 	p.askers = append(p.askers, asker)
 	return nil
 }
 
 // noteQuestions ends a question's operation when a frame names its session. It
-// returns when the link ends.
-func noteQuestions(l link, s *series) {
-	for text, err := l.frame(nil); err == nil; text, err = l.frame(text) {
+// returns when the socket ends.
+func noteQuestions(l openSocket, s *series) {
+	for text, err := l.next(); err == nil; text, err = l.next() {
 		_, rest, _ := bytes.Cut(text, []byte(`"session":"`+askingSession))
 		digits, _, _ := bytes.Cut(rest, []byte(`"`))
 		if number, err := strconv.Atoi(string(digits)); err == nil {
@@ -201,15 +202,20 @@ func (p *probe) run(ctx context.Context, row *Row) {
 	calls(&row.Pages, func(grant string, _ int) error {
 		return p.get(ctx, grant, "/sessions/events?last=20&session="+oldestSession, io.Discard)
 	})
-	sent := newSeries(questionRate, p.length)
-	sent.play(ctx, start, func(i int) {
-		question := appendQuestion(nil, fmt.Sprint(askingSession, i))
-		_, err := p.askers[i%len(p.askers)].Write(scenario.AppendMessage(nil, bytes.TrimSpace(question)))
-		sent.end(i, err)
-	})
-	row.ProbeLag = sent.sample(ctx, start).P99
+	row.ProbeLag = p.ask(ctx, start, 0)
 	row.Questions = p.questions.sample(ctx, start)
 	row.Rows = p.rows.sample(ctx, start)
+}
+
+// ask sends each question when it is due, and returns the p99 of its own lag.
+func (p *probe) ask(ctx context.Context, start time.Time, seq int) time.Duration {
+	sent := newSeries(int(time.Second/p.questions.interval), p.length)
+	sent.play(ctx, start, func(i int) {
+		question := appendQuestion(nil, fmt.Sprint(askingSession, i), seq)
+		_, err := p.askers[i%len(p.askers)].raw.Write(load.AppendMessage(nil, bytes.TrimSpace(question)))
+		sent.end(i, err)
+	})
+	return sent.sample(ctx, start).P99
 }
 
 // lost returns how many of the fleets' oldest events a reader no longer gets. A

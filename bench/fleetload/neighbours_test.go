@@ -3,55 +3,59 @@ package fleetload
 import (
 	"context"
 	"io"
-	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 // TestQuickNeighbours checks that each act happens and each measure is taken. It
 // judges no time.
 func TestQuickNeighbours(t *testing.T) {
 	t.Parallel()
-	self, err := os.Executable()
+	quick, o := quickFleet(t, "")
+	f := QuickNeighbours
+	f.Client = quick.Client
+	b, err := f.Neighbours()
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := QuickNeighbours
-	o.Relay, o.Client, o.Progress = self, []string{self, "client"}, io.Discard
-	table, err := Neighbours(t.Context(), o)
-	if err != nil || len(table.Rows) != len(acts) {
-		t.Fatalf("%v: %+v", err, table)
+	run, err := runner.Run(t.Context(), b, o)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for i, r := range table.Rows {
-		if r.Fault != "" || r.Usual.Deliveries == 0 || r.Questions.Count != 16 || acts[i].ends && strings.HasPrefix(r.Did, "0 ") {
-			t.Errorf("%+v", r)
+	m, page := &rowMeasures, run.Markdown()
+	for _, a := range acts {
+		figure := func(of results.Measure) float64 {
+			return run.Benchmarks[0].Series(results.Key{Load: a.load(), Server: sluiceDelay}, of).Median()
+		}
+		happened := (!a.ends || figure(m.did) > 0) && (!a.floods || figure(m.alone) > 0)
+		measured := figure(m.questions) > 0 && figure(stepMeasures.routine) > 0 && strings.Count(page, "| "+a.load()+" |") == 3
+		if !happened || !measured || a.name == calmAct && figure(m.failed)+figure(m.lost) > 0 {
+			t.Errorf("%s:\n%s", a.name, page)
 		}
 	}
-	calm := table.Rows[0]
-	if calm.Questions.Failed+calm.Rows.Failed+calm.Requests.Failed+calm.Exports.Failed+calm.Pages.Failed+calm.EventsLost != 0 {
-		t.Errorf("calm: %+v", calm)
-	}
-	var page strings.Builder
-	if err := table.WriteMarkdown(&page); err != nil || strings.Count(page.String(), "| stalls uploads |") != 2 {
-		t.Errorf("%v:\n%s", err, &page)
+	if strings.Contains(page, "not fully measured") {
+		t.Error(page)
 	}
 }
 
 func TestRowsAreJudgedAgainstTheirRoundsCalmRow(t *testing.T) {
 	f := func(row Row, want string) {
 		t.Helper()
-		row.Act = floodAct
-		table := Table{Rows: []Row{{Act: calmAct}, {Act: calmAct, Pages: Sample{P99: time.Second}}, row}}
-		if got := table.verdict(2); got != want {
+		row.Act, row.Round = floodAct, 2
+		table := Table{Rows: []Row{{Act: calmAct, Round: 1}, row, {Act: calmAct, Round: 2, Pages: Sample{P99: time.Second}}}}
+		if got := strings.Join(table.misses(row), "; "); got != want {
 			t.Errorf("%+v: %s, want %s", row, got, want)
 		}
 	}
-	f(Row{Questions: Sample{P99: questionGoal - 1}, Pages: Sample{P99: time.Second + slowerGoal}, Rate: 100, Alone: 300}, "met")
-	f(Row{Questions: Sample{P99: questionGoal, Failed: 1}}, "missed: questions slow; questions missing")
-	f(Row{Requests: Sample{Failed: 1}, Exports: Sample{P99: slowerGoal + 1}}, "missed: requests refused; exports slow")
-	f(Row{EventsLost: 1, Rate: 99, Alone: 300}, "missed: history lost; flood held too much")
-	f(Row{Fault: "the relay\nended"}, "missed: not fully measured (the relay ended)")
+	f(Row{Questions: Sample{P99: questionGoal - 1}, Pages: Sample{P99: time.Second + slowerGoal}, Rate: 100, Alone: 300}, "")
+	f(Row{Questions: Sample{P99: questionGoal, Failed: 1}}, "questions slow; questions missing")
+	f(Row{Requests: Sample{Failed: 1}, Exports: Sample{P99: slowerGoal + 1}}, "requests refused; exports slow")
+	f(Row{EventsLost: 1, Rate: 99, Alone: 300}, "history lost; flood held too much")
+	f(Row{Fault: "the relay\nended"}, "not fully measured (the relay ended)")
 }
 
 func TestSeriesCountsWhatFailsOrNeverEnds(t *testing.T) {

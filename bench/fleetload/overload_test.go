@@ -1,7 +1,6 @@
 package fleetload
 
 import (
-	"strings"
 	"testing"
 	"time"
 )
@@ -46,18 +45,16 @@ func TestOverloadCountsTheRoundsThatMetEachGoal(t *testing.T) {
 	add(1800, 250*time.Millisecond, 0)
 	add(2200, 251*time.Millisecond, 0)
 	add(1000, 10*time.Millisecond, 7) // the missing ones may be questions
-	var page strings.Builder
-	if err := r.WriteMarkdown(&page); err != nil {
-		t.Fatal(err)
-	}
-	const want = "| Streams | Sluice, delay=50ms | 1500 | 1800 | 0.90 (0.50 to 1.10) | 2 of 3 rounds | 250 (10 to 251) | 1 of 3 rounds | 0.0 ms | 7 deliveries missing"
-	if !strings.Contains(page.String(), want) {
-		t.Errorf("want %q:\n%s", want, &page)
-	}
+	reportHas(t, finished(&r),
+		"| 0.90x (0.50x to 1.10x) | at least 0.90x | 2 of 3 rounds |",
+		"| 250 ms (10 ms to 251 ms) | at most 250 ms | 2 of 3 rounds |",
+		"missing or lost | 0 (0 to 7) | at most 0 | 2 of 3 rounds |",
+		"round 3: 7 deliveries missing",
+	)
 }
 
 func TestNoOverloadWithoutASustainedRate(t *testing.T) {
-	s := &stage{options: &Standard, contestant: Streams.contestant(sluiceDelay), form: Streams}
+	s := &stage{setup: setup{options: &Standard, contestant: Streams.contestant(sluiceDelay), form: Streams}}
 	var c Curve
 	err := s.overload(t.Context(), &c, Point{})
 	if err != nil || c.Overload != nil {

@@ -40,9 +40,9 @@ func installedPeers(t *testing.T, edit *strings.Replacer) string {
 // FLEETLOAD-2, FLEETLOAD-4.
 func TestDeployedPeersDeliverAndAcknowledge(t *testing.T) {
 	t.Parallel()
-	o := quickOptions(t, installedPeers(t, strings.NewReplacer()), "nats-deployed", "centrifugo-deployed", "nats-streams", "centrifugo-streams")
-	o.Overload = false
-	r, err := Run(t.Context(), o)
+	f, o := quickFleet(t, installedPeers(t, strings.NewReplacer()), "nats-deployed", "centrifugo-deployed", "nats-streams", "centrifugo-streams")
+	f.Overload = false
+	_, r, err := runFleet(t.Context(), t, f, o)
 	if err != nil || len(r.Curves) != 4 {
 		t.Fatalf("%v: %+v", err, r)
 	}
@@ -61,7 +61,8 @@ func TestDeployedPeersDeliverAndAcknowledge(t *testing.T) {
 func TestAPeerWithoutItsHistoryIsLeftOut(t *testing.T) {
 	t.Parallel()
 	edit := strings.NewReplacer(`"history_size": 300, "history_ttl": "10m"`, "", "$BENCH_DATA", `"`+t.TempDir()+`"`)
-	r, err := Run(t.Context(), quickOptions(t, installedPeers(t, edit), "nats-streams", "centrifugo-streams"))
+	f, o := quickFleet(t, installedPeers(t, edit), "nats-streams", "centrifugo-streams")
+	_, r, err := runFleet(t.Context(), t, f, o)
 	if err != nil || len(r.Curves) != 2 {
 		t.Fatalf("%v: %+v", err, r)
 	}

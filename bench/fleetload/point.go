@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
 )
 
 // A rate is sustained while the p99 of each kind stays under its limit.
@@ -12,9 +13,6 @@ const (
 	routineLimit  = time.Second
 	questionLimit = 100 * time.Millisecond
 )
-
-// maxStolen is the share of a step's time that the hypervisor may take.
-const maxStolen = 0.05
 
 // Latency is that of deliveries, from the event's intended time.
 type Latency struct {
@@ -34,6 +32,9 @@ type Point struct {
 	Questions Latency `json:"questions"`
 	Errors    Latency `json:"errors"`
 	Pongs     Latency `json:"pongs"`
+
+	// SecondFleet has the questions of the quiet fleet, in the form Distant.
+	SecondFleet Sample `json:"second_fleet,omitzero"`
 
 	// Cores are CPU seconds per second of publishing.
 	ServerCores    float64       `json:"server_cores"`
@@ -85,15 +86,23 @@ func pointOf(rate float64, length time.Duration, t *load.Tally) Point {
 // wrong counts the faults that no overload excuses.
 func (p Point) wrong() int64 { return p.Repeated + p.Disordered + p.Foreign + p.Corrupt }
 
+// check returns an error for a wrong delivery.
+func (p Point) check() error {
+	if p.wrong() > 0 {
+		return fmt.Errorf("at %.0f events a second: %s", p.Rate, p.faults())
+	}
+	return nil
+}
+
 // complete reports whether every connection got what it was expected (FLEETLOAD-2).
 func (p Point) complete() bool { return p.Missing+p.Unanswered+p.ConnsLost+p.wrong() == 0 }
 
 func (p Point) sustained() bool {
-	return p.complete() && p.Routine.P99 < p.form.routineLimit() && p.Questions.P99 < questionLimit
+	return p.complete() && p.Routine.P99 < p.form.routineLimit() && max(p.Questions.P99, p.SecondFleet.P99) < questionLimit
 }
 
 // disturbed reports whether the hypervisor took more than a few percent of the time.
-func (p Point) disturbed() bool { return p.Stolen > maxStolen }
+func (p Point) disturbed() bool { return p.Stolen > results.MaxStolen }
 
 // clientBound reports whether a step that failed spent half of a question's time
 // in a client that was busy, and not only kept waiting by the server's threads.
@@ -106,6 +115,9 @@ func (p Point) String() string {
 	latencies := "routine " + millis(p.Routine.P99)
 	if p.Questions.P99 > 0 {
 		latencies = "questions " + millis(p.Questions.P99) + ", " + latencies
+	}
+	if p.SecondFleet.Count > 0 {
+		latencies += ", the second fleet " + millis(p.SecondFleet.P99)
 	}
 	text := fmt.Sprintf("%6.0f/s: p99 of %s; cores: server %.3f, client %.2f (lag %s); %.0f MB/s, %.0f writes/s for %.0f needed, %.0f wake-ups/s",
 		p.Rate, latencies, p.ServerCores, p.ClientCores, millis(p.ClientLag),

@@ -77,30 +77,6 @@ func TestTheFirstStumbleIsRepeatedAtOnce(t *testing.T) {
 	}
 }
 
-func TestADisturbedStepIsRepeatedAtMostTwice(t *testing.T) {
-	f := func(searching bool, wantSteps int, wantStolen float64, steps ...Point) {
-		t.Helper()
-		var c Curve
-		played := 0
-		p, err := c.undisturbed(searching, func() (Point, error) {
-			played++
-			return steps[played-1], nil
-		})
-		if err != nil || played != wantSteps || p.Stolen != wantStolen || len(c.Discarded) != played-1 {
-			t.Errorf("%d steps, %v stolen, %d discarded, %v", played, p.Stolen, len(c.Discarded), err)
-		}
-	}
-	f(false, 1, 0.01, Point{Stolen: 0.01})
-	f(false, 2, 0.02, Point{Stolen: 0.2}, Point{Stolen: 0.02})
-	f(false, 3, 0.1, Point{Stolen: 0.2}, Point{Stolen: 0.1}, Point{Stolen: 0.3})
-	f(true, 2, 0.3, Point{Stolen: 0.2, Missing: 1}, Point{Stolen: 0.3})
-
-	wrong := func() (Point, error) { return Point{Stolen: 0.2, Foreign: 1}, nil }
-	if _, err := new(Curve).undisturbed(false, wrong); err == nil {
-		t.Error("stolen time excused a wrong delivery")
-	}
-}
-
 // FLEETLOAD-2.
 func TestAFaultOrALateKindFailsARate(t *testing.T) {
 	for _, p := range []Point{
@@ -113,9 +89,13 @@ func TestAFaultOrALateKindFailsARate(t *testing.T) {
 		{ConnsLost: 1},
 		{Routine: Latency{P99: routineLimit}},
 		{Questions: Latency{P99: questionLimit}},
+		{SecondFleet: Sample{P99: questionLimit}},
 	} {
 		if p.sustained() {
 			t.Errorf("sustained: %+v", p)
+		}
+		if wrong := p.Repeated+p.Disordered+p.Foreign+p.Corrupt > 0; wrong != (p.check() != nil) {
+			t.Errorf("%v: %+v", p.check(), p)
 		}
 	}
 }

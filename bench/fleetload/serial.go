@@ -1,18 +1,19 @@
 package fleetload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
@@ -20,7 +21,7 @@ import (
 // Serial measures the CPU time of an event in the steps that only one core can do
 // at a time. It reads them from a CPU profile, so the relay needs no counters.
 type Serial struct {
-	Rounds    int
+	Client    []string      // the command that runs Client
 	Consumers int           // of the fleet whose agents and subscriptions are used
 	Rate      float64       // events per second, in memory
 	Length    time.Duration // of the warm-up and of each profile, in whole seconds
@@ -29,56 +30,51 @@ type Serial struct {
 // The full measurement, and a smoke test with meaningless figures. The warm-up
 // fills the replay buffers and the history, so that measured events also evict.
 var (
-	StandardSerial = Serial{Rounds: 1, Consumers: StandardConsumers, Rate: 20_000, Length: 25 * time.Second}
-	QuickSerial    = Serial{Rounds: 1, Consumers: MinConsumers, Rate: 1000, Length: time.Second}
+	StandardSerial = Serial{Consumers: StandardConsumers, Rate: 20_000, Length: 25 * time.Second}
+	QuickSerial    = Serial{Consumers: MinConsumers, Rate: 1000, Length: time.Second}
 )
 
 // serialHistory is small enough for the warm-up to fill it.
 const serialHistory = "SLUICE_HISTORY=64MiB"
 
-// WithRounds returns a copy that adds up n profiles.
-func (m Serial) WithRounds(n int) Serial {
-	m.Rounds = n
-	return m
-}
+// The names of the loads.
+const (
+	serialInMemory  = "In memory"
+	serialSaturated = "With a history, saturated"
+)
 
-// Run writes a Markdown report to out. It uses the relay, its environment, the
-// client and the progress of o, and needs the go command to read the profiles.
-func (m Serial) Run(ctx context.Context, o Options, out io.Writer) error {
+// Benchmark returns the measurement. It needs the go command to read the profiles.
+func (m Serial) Benchmark() (runner.Benchmark, error) {
 	if !(m.Rate >= 1 && m.Rate <= maxRate) {
-		return fmt.Errorf("%w: a rate must be 1 to %d events a second", ErrOptions, maxRate)
+		return runner.Benchmark{}, fmt.Errorf("%w: a rate must be 1 to %d events a second", runner.ErrOptions, maxRate)
 	}
 	if _, err := exec.LookPath("go"); err != nil {
-		return fmt.Errorf("reading the profiles needs Go: %w", err)
-	}
-	dir, err := os.MkdirTemp("", "sluicebench")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	sheet := &harness.Sheet{Progress: o.Progress}
-	for _, history := range []bool{false, true} {
-		title, record := "in memory", m.record
-		if history {
-			title, record = "with a history, saturated", m.saturate
-		}
-		p, err := record(ctx, o, dir)
-		if err == nil {
-			err = p.addRows(ctx, sheet, title, history)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", title, err)
-		}
+		return runner.Benchmark{}, fmt.Errorf("reading the profiles needs Go: %w", err)
 	}
 	shape := m.shape()
-	return sheet.WriteReport(out, "Steps that only one core can do", fmt.Sprintf(
-		"Values are CPU time per event, from %v of profile after a warm-up of %v; a sample is %v.\n\n"+
-			"In memory, %d agents publish %.0f events a second. Every filter of the teams is held, by only %d consumers with a delay of %v.\n"+
-			"Different steps can run at the same time, so the longest sets the ceiling. It leaves out the cost of moving locks\n"+
-			"and counters between many cores.\n\n"+
-			"With %s, synced and full, %d fleets publish the same events as fast as the relay acknowledges them.\n"+
-			"There are no consumers, and the publishers run on the same machine.",
-		time.Duration(m.Rounds)*m.Length, m.Length, sampleTime, shape.Agents, m.Rate, shape.consumers(), delay, serialHistory, shape.Teams))
+	part := setup{options: &Fleet{Client: m.Client, Clients: 1}, contestant: Plain.contestant(sluiceDelay), form: Plain, shape: shape}
+	sessions := fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)
+	stored := server.Sluice(sessions, serialHistory)
+	stored.Prepare = part.writeAccess
+	return runner.Benchmark{
+		Layout: results.Layout{
+			Name: "serial", Title: "Steps that only one core can do",
+			Method: fmt.Sprintf("The times come from %v of profile after a warm-up as long. A sample is %v.", m.Length, sampleTime),
+			Tables: []results.Table{
+				{Title: serialInMemory, Loads: []string{serialInMemory + "*"}, Note: fmt.Sprintf(
+					"%d agents publish %.0f events a second. Every filter of the teams is held, by only %d consumers with a delay of %v. "+
+						"Different steps can run at the same time, so the longest sets the ceiling. It leaves out the cost of moving locks "+
+						"and counters between many cores.", shape.Agents, m.Rate, shape.consumers(), delay)},
+				{Title: serialSaturated, Loads: []string{serialSaturated + "*"}, Note: fmt.Sprintf(
+					"With %s, synced and full, %d fleets publish the same events as fast as the relay acknowledges them. "+
+						"There are no consumers, and the publishers run on the same machine.", serialHistory, shape.Teams)},
+			},
+		},
+		Loads: []runner.Load{
+			{Name: serialInMemory, Servers: []server.Spec{server.Sluice(sessions)}, Keep: runner.Always, Open: m.inMemory(part)},
+			{Name: serialSaturated, Servers: []server.Spec{stored}, Keep: runner.Always, Open: m.saturate},
+		},
+	}, nil
 }
 
 // shape keeps the fleet's keys, on which the serial steps depend, and leaves out
@@ -93,47 +89,44 @@ func (m Serial) shape() Shape {
 	return s
 }
 
-// record starts a relay in memory, and profiles it under the load.
-func (m Serial) record(ctx context.Context, o Options, dir string) (p profiles, err error) {
-	shape := m.shape()
-	s := &stage{options: &o, contestant: serverNamed(sluiceDelay), form: Plain}
-	defer s.close()
-	env := append([]string{"SLUICE_DATA=" + dir, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents)}, o.Env...)
-	if s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay}, s.contestant.program, false, env...); err != nil {
-		return p, err
-	}
-	if err := s.startClient(ctx, share{Server: s.contestant.name, Form: s.form, Addr: s.process.Addr, Shape: shape, Of: 1}); err != nil {
-		return p, err
-	}
-	if _, err := s.collect(); err != nil {
-		return p, err
-	}
-	var failed error
-	o.During = func(_, admin string) { failed = p.fetch(admin, dir, m.Length) }
-	for round := range m.Rounds + 1 {
-		point, err := s.play(ctx, offer{rate: m.Rate, length: m.Length}, round > 0)
-		if err = errors.Join(err, failed); err != nil {
-			return p, err
+// inMemory returns the runner.Load.Open of a relay in memory, which gets a fixed rate.
+func (m Serial) inMemory(part setup) func(context.Context, *runner.Trial) (runner.Play, error) {
+	return func(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+		s := &stage{setup: part, trial: t}
+		publish := func(ctx context.Context) error {
+			p, err := s.play(ctx, offer{rate: m.Rate, length: m.Length}, false)
+			if err == nil && !p.complete() {
+				return fmt.Errorf("%s; if the machine is too slow, lower the rate", p.faults())
+			}
+			return err
 		}
-		o.logf("%s", point)
-		if !point.complete() {
-			return p, fmt.Errorf("%w: %s; if the machine is too slow, lower the rate", ErrRelay, point.faults())
+		if err := s.connect(ctx); err != nil {
+			return nil, err
 		}
+		return func(ctx context.Context) error {
+			var p cpuProfile
+			fetched := make(chan error, 1)
+			go func() { fetched <- p.fetch(t, "serial-memory", m.Length) }()
+			err := publish(ctx)
+			if err := errors.Join(err, <-fetched); err != nil {
+				return err
+			}
+			return p.record(ctx, t, false)
+		}, publish(ctx)
 	}
-	return p, nil
 }
 
-// profiles are CPU profiles of one relay, and what it did meanwhile.
-type profiles struct {
-	files []string
+// cpuProfile is a profile of the relay, and what the relay did meanwhile.
+type cpuProfile struct {
+	file string
 	progress
 }
 
-// progress is a reading of a relay's counters, or a sum of their differences.
+// progress is a reading of a relay's counters, or the difference of two.
 type progress struct{ events, commits, seconds float64 }
 
-func progressOf(admin string) (progress, error) {
-	page, err := (&process.Relay{Admin: admin}).Page("/metrics")
+func progressOf(relay *server.Server) (progress, error) {
+	page, err := relay.Page("/metrics")
 	if err != nil {
 		return progress{}, err
 	}
@@ -142,24 +135,22 @@ func progressOf(admin string) (progress, error) {
 	return progress{events, commits, float64(time.Now().UnixMicro()) / 1e6}, err
 }
 
-// fetch adds a profile.
-func (p *profiles) fetch(admin, dir string, length time.Duration) error {
-	before, err := progressOf(admin)
+// fetch records the profile. It outlasts the relay only if the options ask for profiles.
+func (p *cpuProfile) fetch(t *runner.Trial, name string, length time.Duration) error {
+	before, err := progressOf(t.Server)
 	if err != nil {
 		return err
 	}
-	r, err := relaytest.Get(admin, fmt.Sprint("/debug/pprof/profile?seconds=", int(length.Seconds())), length+time.Minute)
+	r, err := relaytest.Get(t.Server.Admin, fmt.Sprint("/debug/pprof/profile?seconds=", int(length.Seconds())), length+time.Minute)
 	if err != nil {
 		return err
 	}
 	if r.Status != http.StatusOK {
 		return fmt.Errorf("the profile has status %d: %s", r.Status, r.Body)
 	}
-	after, err := progressOf(admin)
-	file := filepath.Join(dir, fmt.Sprint(len(p.files), ".pprof"))
-	p.files = append(p.files, file)
-	p.events += after.events - before.events
-	p.commits += after.commits - before.commits
-	p.seconds += after.seconds - before.seconds
-	return errors.Join(err, os.WriteFile(file, []byte(r.Body), 0o600))
+	after, err := progressOf(t.Server)
+	dir := cmp.Or(t.Options.ProfileDir, t.Server.Dir)
+	p.file = filepath.Join(dir, name+".cpu.pprof")
+	p.progress = progress{after.events - before.events, after.commits - before.commits, after.seconds - before.seconds}
+	return errors.Join(err, os.MkdirAll(dir, 0o755), os.WriteFile(p.file, []byte(r.Body), 0o644))
 }

@@ -5,12 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
@@ -21,40 +20,33 @@ const (
 	floodTimeout = time.Minute
 )
 
-// saturate starts a relay with a history and no consumers, and profiles it while each team
+// saturate is the runner.Load.Open of a relay with a history and no consumers. Each team
 // publishes to a fleet of its own as fast as the relay acknowledges. At a fixed rate, commits
 // would be small, and their fixed cost would count as the events'.
-func (m Serial) saturate(ctx context.Context, o Options, dir string) (p profiles, err error) {
-	shape, access := m.shape(), filepath.Join(dir, "access.toml")
-	if err := os.WriteFile(access, accessFile(shape), 0o600); err != nil {
-		return p, err
-	}
-	env := append([]string{"SLUICE_DATA=" + dir, "SLUICE_ACCESS=" + access, serialHistory}, o.Env...)
-	relay, err := scenario.Launch(ctx, scenario.Options{Relay: o.Relay}, "sluice", false, env...)
-	if err != nil {
-		return p, err
-	}
-	defer relay.Stop()
-
-	ctx, stop := context.WithCancelCause(ctx)
+func (m Serial) saturate(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+	shape, addr := m.shape(), t.Server.Addr
+	publishing, stop := context.WithCancelCause(ctx)
 	var teams sync.WaitGroup
-	defer teams.Wait()
-	defer stop(nil)
+	t.Close(func() {
+		stop(nil)
+		teams.Wait()
+	})
 	for team := range shape.Teams {
 		events, err := newEvents(shape) // slow, so it must not count as warm-up
 		if err != nil {
-			return p, err
+			return nil, err
 		}
-		teams.Go(func() { stop(flood(ctx, relay.Addr, events, shape, team)) })
+		teams.Go(func() { stop(flood(publishing, addr, events, shape, team)) })
 	}
-	select {
-	case <-time.After(m.Length):
-	case <-ctx.Done():
-	}
-	for round := 0; round < m.Rounds && err == nil && ctx.Err() == nil; round++ {
-		err = p.fetch(relay.Admin, dir, m.Length)
-	}
-	return p, errors.Join(err, context.Cause(ctx))
+	pause(publishing, m.Length)
+	return func(ctx context.Context) error {
+		var p cpuProfile
+		err := p.fetch(t, "serial-history", m.Length)
+		if err := errors.Join(err, context.Cause(publishing)); err != nil {
+			return err
+		}
+		return p.record(ctx, t, true)
+	}, context.Cause(publishing)
 }
 
 // flood publishes the events of a team's agents on one socket until ctx ends.
@@ -64,17 +56,17 @@ func flood(ctx context.Context, addr string, events *events, shape Shape, team i
 		return err
 	}
 	defer func() { _ = ws.Close() }()
-	burst := scenario.AppendMessage(nil, []byte(emitterHello))
+	burst := load.AppendMessage(nil, []byte(emitterHello))
 	var text []byte
 	for number := 0; ctx.Err() == nil; burst = burst[:0] {
 		for range floodEvents {
 			cue, pattern, random := events.draw(number*shape.Teams + team)
 			agent := team*shape.teamSize() + int(cue.Source)%shape.teamSize()
 			text = events.appendText(text[:0], number, agent, pattern, random)
-			burst = scenario.AppendMessage(burst, text)
+			burst = load.AppendMessage(burst, text)
 			number++
 		}
-		if err := ws.Send(scenario.AppendMessage(burst, []byte(`{"type":"ping"}`))); err != nil {
+		if err := ws.Send(load.AppendMessage(burst, []byte(`{"type":"ping"}`))); err != nil {
 			return err
 		}
 		if err := awaitAnswer(ws); err != nil {
@@ -101,7 +93,7 @@ func awaitAnswer(ws *relaytest.WS) error {
 			return nil
 		case "ping":
 		default:
-			return fmt.Errorf("%w: a publisher got %.200q", ErrRelay, m.Data)
+			return fmt.Errorf("a publisher got %.200q", m.Data)
 		}
 	}
 }

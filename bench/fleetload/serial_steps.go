@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/harness"
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 // sampleTime is the CPU time that one sample of Go's profiler stands for.
@@ -44,19 +45,31 @@ var serialSteps = []serialStep{
 // router's record of every event, and matches the event if it may have a consumer.
 var matching = serialStep{title: "not serial: matching, which loops repeat; all loops", methods: []string{"engine/fanout.(*Set).matchNew"}}
 
-// addRows adds the time of each step, their total, and the rate that they allow or,
+// The measures of a profile.
+var (
+	profileSamples = results.Measure{Name: "samples", Unit: results.Count}
+	serialCeiling  = results.Measure{Name: "ceiling that the longest step sets, events/s", Unit: results.Count}
+	storedRate     = results.Measure{Name: "stored events/s", Unit: results.Count}
+	commitEvents   = results.Measure{Name: "events in a commit", Unit: results.Count}
+)
+
+// record records the time of each step, their total, and the rate that they allow or,
 // with a history, that the relay has reached.
-func (p profiles) addRows(ctx context.Context, sheet *harness.Sheet, title string, history bool) (err error) {
+func (p cpuProfile) record(ctx context.Context, t *runner.Trial, history bool) (err error) {
+	title := serialInMemory
+	if history {
+		title = serialSaturated
+	}
 	add := func(step serialStep) (took time.Duration) {
 		if err == nil {
 			took, err = p.timeIn(ctx, step.methods)
 		}
 		if err == nil {
-			sheet.Add(title, step.title, "%.2f us (%d samples)", took.Seconds()*1e6/p.events, took/sampleTime)
+			t.Record(title+": "+step.title, results.CPUPerEvent.Of(float64(took)/p.events), profileSamples.Of(float64(took/sampleTime)))
 		}
 		return took
 	}
-	all, longest := serialStep{title: "**all serial steps**"}, sampleTime
+	all, longest := serialStep{title: "all serial steps"}, sampleTime
 	for _, step := range serialSteps {
 		if history || !step.history {
 			longest = max(longest, add(step))
@@ -71,10 +84,9 @@ func (p profiles) addRows(ctx context.Context, sheet *harness.Sheet, title strin
 	switch {
 	case err != nil:
 	case history:
-		sheet.Add(title, "events in a commit", "%.0f", p.events/p.commits)
-		sheet.Add(title, "**stored**", "%.0f thousand events a second", p.events/p.seconds/1e3)
+		t.Record(title, storedRate.Of(p.events/p.seconds), commitEvents.Of(p.events/p.commits))
 	default:
-		sheet.Add(title, "**ceiling** that the longest step sets", "%.0f thousand events a second", p.events/longest.Seconds()/1e3)
+		t.Record(title, serialCeiling.Of(p.events/longest.Seconds()))
 	}
 	return err
 }
@@ -84,13 +96,13 @@ var accounted = regexp.MustCompile(`accounting for (0|[0-9.]+ms),`)
 
 // timeIn returns the CPU time in the methods and all that they call, or without
 // methods the whole time.
-func (p profiles) timeIn(ctx context.Context, methods []string) (time.Duration, error) {
+func (p cpuProfile) timeIn(ctx context.Context, methods []string) (time.Duration, error) {
 	var names []string
 	for _, m := range methods {
 		names = append(names, regexp.QuoteMeta(m)+"$")
 	}
 	args := []string{"tool", "pprof", "-top", "-symbolize=none", "-unit=ms", "-nodefraction=0", "-focus=" + strings.Join(names, "|")}
-	text, err := exec.CommandContext(ctx, "go", append(args, p.files...)...).CombinedOutput()
+	text, err := exec.CommandContext(ctx, "go", append(args, p.file)...).CombinedOutput()
 	if err != nil {
 		return 0, fmt.Errorf("go tool pprof: %w: %s", err, text)
 	}

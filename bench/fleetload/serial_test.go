@@ -2,43 +2,49 @@ package fleetload
 
 import (
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 func TestSerialReportsEachStep(t *testing.T) {
-	self, err := os.Executable()
+	quick, o := quickFleet(t, "")
+	m := QuickSerial
+	m.Client = quick.Client
+	b, err := m.Benchmark()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out strings.Builder
-	if err := QuickSerial.Run(t.Context(), Options{Relay: self, Client: []string{self, "client"}, Progress: io.Discard}, &out); err != nil {
+	run, err := runner.Run(t.Context(), b, o)
+	if err != nil {
 		t.Fatal(err)
 	}
+	out := run.Markdown()
 	for _, step := range serialSteps {
 		want := 2
 		if step.history {
 			want = 1
 		}
-		if got := strings.Count(out.String(), step.title); got != want {
+		if got := strings.Count(out, step.title); got != want {
 			t.Errorf("%d rows of %s, want %d", got, step.title, want)
 		}
 	}
-	if !regexp.MustCompile(`events in a commit \| [1-9][0-9]+ `).MatchString(out.String()) {
-		t.Errorf("the history is not saturated in\n%s", &out)
+	if run.Benchmarks[0].Series(results.Key{Load: serialSaturated, Server: "sluice"}, commitEvents).Median() < 10 {
+		t.Errorf("the history is not saturated in\n%s", out)
 	}
-	if !regexp.MustCompile(`the whole relay \| [0-9.]+ us \([1-9]`).MatchString(out.String()) {
-		t.Errorf("no samples in\n%s", &out)
+	if !regexp.MustCompile(`the whole relay \|.* [0-9.]+ [um]s \| [1-9]`).MatchString(out) {
+		t.Errorf("no samples in\n%s", out)
 	}
 }
 
 func TestSerialRefusesABadRate(t *testing.T) {
-	if err := (Serial{}).Run(t.Context(), Options{}, nil); !errors.Is(err, ErrOptions) {
+	if _, err := (Serial{}).Benchmark(); !errors.Is(err, runner.ErrOptions) {
 		t.Errorf("got %v", err)
 	}
 }

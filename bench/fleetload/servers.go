@@ -6,8 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/report"
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // delay is how long the teams' routine events may wait, where they do.
@@ -16,19 +15,18 @@ const delay = 250 * time.Millisecond
 // relayHistory is what a deployed relay keeps.
 const relayHistory = "on disk, synced"
 
-// server is one contestant. Immutable.
+// contestant is one server. Immutable.
 type contestant struct {
-	name, title string
-	program     string // for scenario.Launch
-	env         []string
-	delayed     bool
-	color       string  // in the plots, on a light or a dark ground
-	firstRate   float64 // where the search begins
-	dialect     dialect
+	name      string
+	program   server.Program
+	env       []string
+	delayed   bool
+	firstRate float64 // where the search begins
+	dialect   dialect
 
 	// These are for the deployed forms.
 	history     string // what it keeps, in a few words
-	onRequest   bool   // it runs only if Options.Only selects it
+	onRequest   bool   // it runs only if Fleet.Only selects it
 	isVariant   bool   // of the relay; no overload follows its search
 	signsTokens bool   // each consumer has a signed token of her own
 }
@@ -44,23 +42,28 @@ const (
 
 // The servers' colours.
 const (
-	sluiceColor     = "#e5532d"
-	sluiceSSEColor  = "#db61a2"
-	sluiceGzipColor = "#a8327a"
-	bunColor        = "#2f81f7"
-	bunDeflateColor = "#bf8700"
-	natsColor       = "#1a9e77"
-	centrifugoColor = "#a371f7"
+	sluiceColor        = server.SluiceColor
+	sluiceNoDelayColor = "#8c564b"
+	sluiceSSEColor     = "#db61a2"
+	sluiceGzipColor    = "#a8327a"
+	bunColor           = server.BunColor
+	bunDeflateColor    = "#bf8700"
+	natsColor          = server.NATSColor
+	centrifugoColor    = server.CentrifugoColor
 )
 
-// memoryServers are the contestants in the forms Plain and TLS, in the order of the report.
-var memoryServers = []contestant{
-	delayedRelay(delay, 4*commonRate),
-	{name: sluiceNoDelay, color: sluiceColor, title: "Sluice", program: report.TargetSluice, firstRate: commonRate, dialect: sluice{}},
-	delayedBun(delay, 4*commonRate),
-	{name: "bun", color: bunColor, title: "Bun", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{}},
-	{name: natsName, color: natsColor, title: "NATS", program: "nats", firstRate: commonRate / 8, dialect: nats{}},
-	{name: centrifugoName, color: centrifugoColor, title: "Centrifugo", program: "centrifugo", firstRate: commonRate / 8, dialect: centrifugo{}},
+// The contestants in the forms Plain and TLS.
+var plainServers, tlsServers = memoryServers("nats.conf"), memoryServers("nats-tls.conf")
+
+func memoryServers(natsConfig string) []contestant {
+	return []contestant{
+		delayedRelay(delay, 4*commonRate),
+		{name: sluiceNoDelay, program: server.Relay(""), firstRate: commonRate, dialect: sluice{}},
+		delayedBun(delay, 4*commonRate),
+		{name: "bun", program: server.Bun("bun-fleet.js"), firstRate: commonRate, dialect: bun{}},
+		{name: natsName, program: server.NATS(natsConfig), firstRate: commonRate / 8, dialect: nats{}},
+		{name: centrifugoName, program: server.Centrifugo("centrifugo.json"), firstRate: commonRate / 8, dialect: centrifugo{}},
+	}
 }
 
 // deployedServers are the same for the form Deployed.
@@ -77,15 +80,15 @@ var deployedServers = []contestant{
 
 func delayedRelay(delay time.Duration, firstRate float64) contestant {
 	return contestant{
-		name: sluiceDelay, color: sluiceColor, title: "Sluice, delay=" + delay.String(), history: relayHistory,
-		program: report.TargetSluice, firstRate: firstRate, delayed: true, dialect: sluice{delay: delay},
+		name: sluiceDelay, history: relayHistory,
+		program: server.Relay(""), firstRate: firstRate, delayed: true, dialect: sluice{delay: delay},
 	}
 }
 
 func delayedBun(delay time.Duration, firstRate float64, env ...string) contestant {
 	return contestant{
-		name: bunDelay, color: bunColor, title: "Bun, delay in JavaScript", history: "none",
-		program: "bun-fleet.js", firstRate: firstRate, delayed: true, dialect: bun{packed: true},
+		name: bunDelay, history: "none",
+		program: server.Bun("bun-fleet.js"), firstRate: firstRate, delayed: true, dialect: bun{packed: true},
 		env: append(env, fmt.Sprint("BENCH_DELAY_MS=", delay.Milliseconds())),
 	}
 }
@@ -94,30 +97,25 @@ func delayedBun(delay time.Duration, firstRate float64, env ...string) contestan
 func compressingBun() contestant {
 	s := delayedBun(delay, 2*commonRate, "BENCH_COMPRESS=1")
 	s.name = bunDeflate
-	s.title = "Bun, delay and compression"
-	s.color = bunDeflateColor
 	s.onRequest = true
 	return s
 }
 
 func deployedNATS(d jetStream, firstRate float64) contestant {
 	return contestant{
-		name: natsName, color: natsColor, title: "NATS JetStream", history: "on disk, not synced",
-		program: "nats-deployed.conf", firstRate: firstRate, dialect: d,
+		name: natsName, history: "on disk, not synced",
+		program: server.NATS("nats-deployed.conf"), firstRate: firstRate, dialect: d,
 	}
 }
 
 func deployedCentrifugo(d centrifugoHistory, firstRate float64) contestant {
 	return contestant{
-		name: centrifugoName, color: centrifugoColor, title: "Centrifugo", history: "in memory",
-		program: "centrifugo-deployed.json", firstRate: firstRate, dialect: d,
+		name: centrifugoName, history: "in memory",
+		program: server.Centrifugo("centrifugo-deployed.json"), firstRate: firstRate, dialect: d,
 	}
 }
 
-// serverNamed returns one of memoryServers.
-func serverNamed(name string) *contestant { return Plain.contestant(name) }
-
-func (s *contestant) isRelay() bool { return s.program == report.TargetSluice }
+func (s *contestant) isRelay() bool { return s.program.IsOurs() }
 
 // dialect is a server's protocol for agents and consumers.
 type dialect interface {
@@ -140,14 +138,6 @@ type keeper interface {
 	// verify checks that the history has the first events, all of them delivered.
 	// dir is the server's data directory.
 	verify(ctx context.Context, at asker, shape Shape, dir string, events int) error
-}
-
-// messages returns a client's WebSocket messages.
-func messages(texts ...string) (frames []byte) {
-	for _, text := range texts {
-		frames = scenario.AppendMessage(frames, text)
-	}
-	return frames
 }
 
 // topic returns what a consumer follows, for servers without filters.
@@ -178,16 +168,16 @@ func (r role) filter() string {
 type sluice struct{ delay time.Duration }
 
 func (s sluice) greet(m *load.Member, r role, token string) {
-	m.Request = scenario.Upgrade("/socket", token)
+	m.Request = load.Upgrade("/socket", token)
 	if r.part == publishes {
-		m.After, m.Ready = messages(emitterHello), `"hello"`
+		m.After, m.Ready = load.Messages(emitterHello), `"hello"`
 		return
 	}
 	subscribe := `{"type":"subscribe","id":"a","filter":` + r.filter()
 	if s.delay > 0 {
 		subscribe += fmt.Sprintf(`,"delay":%q`, s.delay)
 	}
-	m.After, m.Ready = messages(consumerHello, subscribe+"}"), `"subscribed"`
+	m.After, m.Ready = load.Messages(consumerHello, subscribe+"}"), `"subscribed"`
 }
 
 func (sluice) wrap(dst, event []byte, _ role, _ bool) []byte { return append(dst, event...) }
@@ -203,7 +193,7 @@ func (b bun) greet(m *load.Member, r role, token string) {
 	if token != "" {
 		topic = r.fleetTopic()
 	}
-	m.Request, m.Packed = scenario.Upgrade("/?topic="+topic, token), b.packed
+	m.Request, m.Packed = load.Upgrade("/?topic="+topic, token), b.packed
 }
 
 // asker is a running server.

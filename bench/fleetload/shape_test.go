@@ -61,7 +61,7 @@ func TestThreeOfFourConsumersOfferCompression(t *testing.T) {
 func TestNeededWrites(t *testing.T) {
 	// A team has 50 events a second. One of 40 is urgent, so a batch lasts about 220 ms.
 	for contestant, want := range map[string]float64{sluiceDelay: 4.5, "sluice": 50} {
-		s := &stage{options: &Standard, contestant: serverNamed(contestant), form: Deployed}
+		s := &stage{setup: setup{shape: shapeOf(StandardConsumers), contestant: Plain.contestant(contestant), form: Deployed}}
 		w := s.neededWrites(0, offer{rate: commonRate, length: 20 * time.Second})
 		if got := w[followsTeam] / 3800; math.Abs(got-want) > 0.2 || w[publishes] != commonRate {
 			t.Errorf("%s: %.2f writes to a consumer of a team, want %v: %v", contestant, got, want, w)

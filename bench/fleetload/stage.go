@@ -11,11 +11,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 const (
@@ -29,31 +28,40 @@ const (
 	// again with TLS takes about as long.
 	maxDrain = 8 * time.Second
 
+	// streamDrain is the same in a search of the streams. The step has long failed by then,
+	// and their few connections start again sooner than a backlog clears.
+	streamDrain = 2 * time.Second
+
 	// noisyDrain is the same while one fleet is noisy.
 	noisyDrain = 4 * time.Second
 )
 
-// stage is a server with the fleet connected to it.
-type stage struct {
-	// Immutable after construction.
-	options    *Options
+// setup is one part: a server and its load. Immutable.
+type setup struct {
+	options    *Fleet
 	contestant *contestant
 	form       Form
+	shape      Shape
 	act        string // the name of the row, if one fleet is noisy
-	large      bool   // the options are those of Large
+	large      bool
+}
 
-	// Owned by the calling goroutine.
-	process    scenario.Server
-	dir        string    // of a server with a history
-	signingKey []byte    // of a server with signed tokens
-	clients    []*client // none while closed
-	next       int       // the number of the next event
+// stage is the server of a trial with the fleet connected to it. It belongs to the trial's goroutine.
+type stage struct {
+	setup
+	trial *runner.Trial
+
+	clients []*client // none until it connects
+	settled bool      // it is warm, and every delivery has arrived
+	next    int       // the number of the next event
+	asked   int       // how many steps the second fleet has played
 }
 
 // offer is what the agents publish in a step.
 type offer struct {
-	rate   float64
-	length time.Duration
+	rate      float64
+	length    time.Duration
+	searching bool
 
 	// askEvery is 0 for the usual events. In an overload, one event in that many is
 	// a quiet agent's question.
@@ -69,67 +77,79 @@ type client struct {
 }
 
 // label returns what --only matches, and names the profiles.
-func (s *stage) label() string {
+func (s setup) label() string {
 	if s.large {
 		return s.contestant.name + "-" + largeLabel
 	}
-	return cmp.Or(s.act, partName(s.contestant.name, s.form))
+	return cmp.Or(s.act, s.contestant.name+"-"+string(s.form))
 }
 
-func partName(contestant string, f Form) string { return contestant + "-" + string(f) }
+// title returns the name of the load.
+func (s setup) title() string {
+	if s.large {
+		return largeTitle
+	}
+	return s.form.title()
+}
 
-// open starts the server, connects the fleet and warms both up. A peer with a
-// history must then have the events of the warm-up in it (FLEETLOAD-4).
+// open connects the fleet and warms the server up, unless it has settled (FLEETLOAD-1). A peer
+// with a history must then have the events of the warm-up in it (FLEETLOAD-4).
 func (s *stage) open(ctx context.Context) error {
+	if s.settled {
+		return nil
+	}
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	s.next = 0
 	if err := s.warmUp(ctx); err != nil {
 		return err
 	}
-	k, keeps := s.contestant.dialect.(keeper)
-	if !keeps {
-		return nil
+	if k, keeps := s.contestant.dialect.(keeper); keeps {
+		warmUp, at := s.warmUpOffer(), s.trial.Server
+		if err := k.verify(ctx, at, s.shape, at.Dir, eventsIn(warmUp.length, warmUp.rate)); err != nil {
+			return fmt.Errorf("checking its history: %w", err)
+		}
 	}
-	warmUp := s.warmUpOffer()
-	err := k.verify(ctx, s.process, s.form.shape(s.options.Consumers), s.dir, eventsIn(warmUp.length, warmUp.rate))
-	if err != nil {
-		return fmt.Errorf("checking its history: %w", err)
-	}
+	s.settled = true
 	return nil
 }
 
-// connect starts the server and connects the fleet.
+// connect connects the fleet, to a new server if it has been connected before.
 func (s *stage) connect(ctx context.Context) (err error) {
-	o, began := s.options, time.Now()
-	shape := s.form.shape(o.Consumers)
-	env, err := s.environment(shape)
-	if err != nil {
-		return err
+	if s.clients != nil {
+		if err := s.trial.Replace(ctx); err != nil {
+			return err
+		}
 	}
-	s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay, Peers: o.Peers}, s.contestant.program, s.form != Plain, env...)
-	if err != nil {
-		return err
-	}
+	s.clients, s.next = nil, 0
+	at, began := s.trial.Server, time.Now()
+	s.trial.Close(func() {
+		for _, c := range s.clients {
+			c.stop()
+		}
+		at.Kill() // its data is thrown away, and with a backlog it would take seconds to shut down
+	})
 	if k, keeps := s.contestant.dialect.(keeper); keeps {
-		if err := k.prepare(ctx, s.process, shape); err != nil {
+		if err := k.prepare(ctx, at, s.shape); err != nil {
 			return fmt.Errorf("setting up its history: %w", err)
 		}
 	}
-	for i := range o.Clients {
-		err := s.startClient(ctx, share{
-			Server: s.contestant.name, Form: s.form, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape,
-			SigningKey: s.signingKey, Noisy: s.act != "", Index: i, Of: o.Clients,
-		})
+	sh := share{Server: s.contestant.name, Form: s.form, Addr: at.Addr, Cert: at.Cert, Shape: s.shape, Noisy: s.act != "", Of: s.options.Clients}
+	if s.contestant.signsTokens {
+		sh.SigningKey, err = os.ReadFile(filepath.Join(at.Dir, signingKeyFile))
 		if err != nil {
+			return err
+		}
+	}
+	for sh.Index = 0; sh.Index < sh.Of; sh.Index++ {
+		if err := s.startClient(ctx, sh); err != nil {
 			return err
 		}
 	}
 	if _, err := s.collect(); err != nil {
 		return err
 	}
-	o.logf("%-21s %d connections in %.1f s", s.label(), shape.connections(), time.Since(began).Seconds())
+	s.trial.Logf("%s: %d connections in %.1f s", cmp.Or(s.act, s.title()), s.shape.connections(), time.Since(began).Seconds())
 	return nil
 }
 
@@ -183,49 +203,21 @@ func (c *client) stop() {
 	_ = c.cmd.Wait()
 }
 
-// close ends the clients and the server. The stage can be opened again.
-func (s *stage) close() {
-	for _, c := range s.clients {
-		c.stop()
-	}
-	if s.process.Stop != nil {
-		s.process.Stop()
-	}
-	_ = os.RemoveAll(s.dir)
-	s.clients = nil
-	s.process = scenario.Server{}
-	s.dir = ""
-}
-
-// step measures one rate, on a new server if the last step left a backlog
-// (FLEETLOAD-1).
-func (s *stage) step(ctx context.Context, of offer) (Point, error) {
-	if s.clients == nil {
-		if err := s.open(ctx); err != nil {
-			return Point{}, err
-		}
-	}
-	first := s.next
-	p, err := s.play(ctx, of, true)
-	if err != nil {
-		return p, err
-	}
-	p.Needed = s.neededWrites(first, of)
-	s.options.logf("%-21s %s", s.label(), p)
-	if !p.complete() {
-		s.close()
-	}
-	return p, nil
-}
-
 // play has the clients publish at a rate. The server's CPU time counts until the
 // last delivery.
 func (s *stage) play(ctx context.Context, of offer, measured bool) (Point, error) {
 	rate, length := of.rate, of.length
 	o := order{First: s.next, Events: eventsIn(length, rate), Rate: rate, AskEvery: of.askEvery, Drain: maxDrain}
 	o.Settle = length / 5 // until the first batches fall due, a server delivers less
-	if s.act != "" {
+	switch {
+	case s.act != "":
 		o.Drain = noisyDrain
+	case of.searching && s.shape.Streams:
+		o.Drain = streamDrain
+	}
+	second, err := s.secondFleet(length)
+	if err != nil {
+		return Point{}, err
 	}
 	o.Start = time.Now().Add(leadTime + time.Duration(o.Events)*50) // and 50 ns to draw each event
 	// Every step has its questions at the same places, so even a slow one has some.
@@ -233,33 +225,33 @@ func (s *stage) play(ctx context.Context, of offer, measured bool) (Point, error
 	if dir := s.options.ClientProfiles; dir != "" && measured {
 		o.Profile = filepath.Join(dir, "client-"+s.label()+".pprof")
 	}
-	if during := s.options.During; during != nil && measured && s.contestant.isRelay() {
-		var watcher sync.WaitGroup
-		defer watcher.Wait()
-		watcher.Go(func() { during(s.label(), s.process.Admin) })
-	}
-	activity, ticks := load.ActivityOf(s.process.PID), load.ReadTicks()
+	questions := second.start(ctx, o.Start, o.Drain)
+	pid := s.trial.Server.PID()
+	activity, ticks := load.ActivityOf(pid), load.ReadTicks()
 	serverBefore, clientBefore := s.cpu()
 	for _, c := range s.clients {
 		_ = c.orders.Encode(o) // collect reports a client that has ended
 	}
 	t, err := s.collect()
+	asked := questions()
 	if err != nil {
 		return Point{}, errors.Join(ctx.Err(), err)
 	}
 	serverAfter, clientAfter := s.cpu()
 	p := pointOf(rate, length, t)
 	p.form = s.form
+	p.SecondFleet = asked
+	p.Missing += int64(asked.Failed)
 	p.SteadyDeliveries = float64(t.Steady) / (length - o.Settle).Seconds()
 	p.ServerCores = max(0, serverAfter-serverBefore).Seconds() / length.Seconds()
 	p.ClientCores = (clientAfter - clientBefore).Seconds() / length.Seconds()
 	p.Stolen = load.ReadTicks().StolenSince(ticks)
-	after := load.ActivityOf(s.process.PID)
+	after := load.ActivityOf(pid)
 	p.WakeUps = float64(max(0, after.Sleeps-activity.Sleeps)) / length.Seconds()
 	if s.contestant.isRelay() {
 		p.WriteCalls = float64(max(0, after.Writes-activity.Writes)) / length.Seconds()
 	}
-	p.MemoryBytes, _ = load.RSSBytes(s.process.PID)
+	p.MemoryBytes, _ = load.RSSBytes(pid)
 	return p, nil
 }
 
@@ -268,7 +260,7 @@ func eventsIn(length time.Duration, rate float64) int { return int(math.Ceil(rat
 // cpu returns the CPU time used so far. A server that has crashed counts as 0,
 // and its step fails for the lost connections.
 func (s *stage) cpu() (contestant, clients time.Duration) {
-	contestant, _ = load.CPUTime(s.process.PID)
+	contestant, _ = s.trial.Server.CPUTime()
 	for _, c := range s.clients {
 		used, _ := load.CPUTime(c.cmd.Process.Pid)
 		clients += used

@@ -66,11 +66,3 @@ func textPatterns(s Shape) [][]byte {
 	}
 	return patterns
 }
-
-// describeStreams writes what the form Streams measures.
-func (r *Results) describeStreams(p *page) {
-	p.linef("\n%d agents of one fleet send single events of %d bytes, without pings. Each has %d viewers, with a delay of %v and no compression.",
-		r.Streams.Agents, streamEventBytes, streamViewers, streamDelay)
-	p.linef("All servers have TLS. The relay also has a token, a synced history and the default number of loops. NATS and Centrifugo have no delay.")
-	p.linef("A rate is sustained if for %v nothing is lost and the p99 is under %v.", r.Step, streamLimit)
-}

@@ -78,19 +78,8 @@ func TestGoalsOfStreams(t *testing.T) {
 	}
 	add(sluiceDelay, 0.22, 0.6, 45_000)
 	add(bunDelay, 0.2, 0.5, 50_000)
-	var page strings.Builder
-	if err := r.WriteMarkdown(&page); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{
-		"| Streams | cores at 5,000 events/s | Bun | 0.220 | 0.200 | 1.10x | at most 1.15x | 1 of 1 rounds |",
-		"| Streams | cores at 15,000 events/s | Bun | 0.600 | 0.500 | 1.20x | at most 1.15x | 0 of 1 rounds |",
-	} {
-		if !strings.Contains(page.String(), want) {
-			t.Errorf("want %q:\n%s", want, &page)
-		}
-	}
-	if strings.Contains(page.String(), "The teams' load") {
-		t.Errorf("describes a load that did not run:\n%s", &page)
-	}
+	reportHas(t, finished(&r),
+		"| Streams at 5000: cores against Bun | 0.22 | 0.20 | 1.10x | at most 1.15x | 1 of 1 rounds |",
+		"| Streams at 15000: cores against Bun | 0.60 | 0.50 | 1.20x | at most 1.15x | 0 of 1 rounds |",
+	)
 }

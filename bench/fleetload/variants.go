@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/report"
+	"github.com/sluice-relay/sluice/bench/server"
 )
 
 // The variants are the deployed relay as others run it. Each is compared with sluiceDelay.
@@ -20,8 +20,8 @@ const (
 // undelayedRelay has no delay, in its settings or in a subscription.
 func undelayedRelay(firstRate float64) contestant {
 	return contestant{
-		name: sluiceNoDelay, color: sluiceColor, title: "Sluice, no delay", history: relayHistory,
-		program: report.TargetSluice, firstRate: firstRate, dialect: sluice{}, onRequest: true, isVariant: true,
+		name: sluiceNoDelay, history: relayHistory,
+		program: server.Relay(""), firstRate: firstRate, dialect: sluice{}, onRequest: true, isVariant: true,
 	}
 }
 
@@ -29,8 +29,6 @@ func undelayedRelay(firstRate float64) contestant {
 func followedRelay() contestant {
 	s := delayedRelay(delay, 4*commonRate)
 	s.name = sluiceSSE
-	s.title += ", SSE"
-	s.color = sluiceSSEColor
 	s.dialect = followers{}
 	s.signsTokens = true
 	s.onRequest = true
@@ -42,8 +40,6 @@ func followedRelay() contestant {
 func gzipRelay() contestant {
 	s := followedRelay()
 	s.name = sluiceGzip
-	s.title += " with gzip"
-	s.color = sluiceGzipColor
 	s.dialect = followers{mayCompress: true}
 	return s
 }

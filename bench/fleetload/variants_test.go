@@ -2,7 +2,6 @@ package fleetload
 
 import (
 	"bytes"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -35,12 +34,8 @@ func TestEachFollowerHasATokenOfHerOwn(t *testing.T) {
 func TestOnlyTheRelayWithoutADelayHasNone(t *testing.T) {
 	for _, form := range []Form{Deployed, Streams} {
 		for name, want := range map[string]bool{sluiceDelay: true, sluiceNoDelay: false} {
-			s := stage{options: &Options{}, contestant: form.contestant(name), form: form}
-			env, err := s.environment(form.shape(MinConsumers))
-			_ = os.RemoveAll(s.dir)
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := setup{contestant: form.contestant(name), form: form}
+			env := s.spec().Env
 			isSet := slices.ContainsFunc(env, func(v string) bool { return strings.HasPrefix(v, "SLUICE_DELAY=") })
 			m := share{Server: name, Form: form}.member(role{part: followsSession})
 			if isAsked := bytes.Contains(m.After, []byte(`"delay"`)); isSet != want || isAsked != want {

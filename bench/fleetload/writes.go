@@ -33,7 +33,7 @@ func (s Shape) groupOf(p part, agent int, fleets bool) group {
 // the whole delay, unless an urgent one takes it along. One that is late needs fewer.
 func (s *stage) neededWrites(first int, of offer) (w Writes) {
 	rate, length := of.rate, of.length
-	shape, fleets := s.form.shape(s.options.Consumers), s.form.isDeployed()
+	shape, fleets := s.shape, s.form.isDeployed()
 	sizes := map[group]float64{}
 	for i := range shape.connections() {
 		r := shape.role(i)

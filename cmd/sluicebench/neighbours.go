@@ -1,13 +1,10 @@
 package main
 
 import (
-	"context"
-	"errors"
-	"io"
-
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/bench/fleetload"
+	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
@@ -23,37 +20,22 @@ exports, sessions, connections and filters.
    sluicebench neighbours --relay old/sluice --out bench/out/old
    sluicebench neighbours --only exports --profile`
 
-func (a *app) neighboursCommand() *cli.Command {
-	var failed error
-	cmd := a.suite("neighbours", "measure what one noisy fleet costs the others", neighboursHelp,
-		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
-			var table *fleetload.Table
-			table, failed = a.runNeighbours(ctx, cmd)
-			if table == nil {
-				return failed
-			}
-			return table.WriteMarkdown(out)
-		},
-		&cli.StringSliceFlag{Name: flagOnly, Usage: "run only these comma-separated `ROWS`"},
-		&cmdline.DurationFlag{Name: flagStep, Value: fleetload.StandardNeighbours.Step, Usage: "`DURATION` of each row, which has 80 questions a second"},
-		&cli.BoolFlag{Name: "profile", Usage: "also write profiles of the relay and the client, for each row"},
-	)
-	return failingAfterReport(cmd, &failed)
-}
+func (a *app) neighboursCommand() *cli.Command { return a.benchmarkCommand(neighboursEntry()) }
 
-func (a *app) runNeighbours(ctx context.Context, cmd *cli.Command) (*fleetload.Table, error) {
-	o := sheetOptions(cmd, fleetload.StandardNeighbours, fleetload.QuickNeighbours)
-	o.Only = cmd.StringSlice(flagOnly)
-	if cmd.IsSet(flagStep) {
-		o.Step = cmd.Duration(flagStep)
+func neighboursEntry() entry {
+	return entry{
+		name: "neighbours", usage: "measure what one noisy fleet costs the others", help: neighboursHelp,
+		flags: []cli.Flag{
+			&cli.StringSliceFlag{Name: flagOnly, Usage: "run only these comma-separated `ROWS`"},
+			&cmdline.DurationFlag{Name: flagStep, Value: fleetload.StandardNeighbours.Step, Usage: "`DURATION` of each row, which has 80 questions a second"},
+			&cli.BoolFlag{Name: flagProfile, Usage: "also write profiles of the relay and the client, for each row"},
+		},
+		benchmark: func(cmd *cli.Command, o *runner.Options) (runner.Benchmark, error) {
+			f := sizes(o, fleetload.StandardNeighbours, fleetload.QuickNeighbours)
+			if err := applyFleetFlags(cmd, o, &f); err != nil {
+				return runner.Benchmark{}, err
+			}
+			return f.Neighbours()
+		},
 	}
-	r := recorderFor(cmd, &o)
-	if err := a.applyFleetFlags(cmd, &o); err != nil {
-		return nil, err
-	}
-	table, err := fleetload.Neighbours(ctx, o)
-	if errors.Is(err, fleetload.ErrOptions) {
-		return nil, cmdline.UsageError{Err: err}
-	}
-	return table, errors.Join(err, r.err)
 }

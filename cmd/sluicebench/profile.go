@@ -87,15 +87,15 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 		if err != nil && !errors.Is(err, runner.ErrOptions) {
 			break
 		}
-		o := fleetload.Standard.WithRounds(1)
+		o := fleetload.Standard
 		o.Only = []string{part}
 		o.Step = length
 		o.Rates = []float64{profiledRate}
 		if strings.HasSuffix(part, string(fleetload.Streams)) {
 			o.Rates = []float64{profiledStreamRate}
 		}
-		o.During = func(part, admin string) { r.record(fleetLoad(part), admin) }
-		_, err = a.playFleet(ctx, cmd, o)
+		o.ProfileName = fleetLoad(part)
+		err = a.profileFleet(ctx, cmd, o)
 	}
 	if isSelected(returnLoad, cmd.StringSlice(flagOnly)) && (err == nil || errors.Is(err, runner.ErrOptions)) {
 		err = a.profileReturn(ctx, cmd)

@@ -1,15 +1,10 @@
 package main
 
 import (
-	"context"
-	"errors"
-	"io"
-	"os"
-
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/bench/fleetload"
-	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 const serialHelp = `Profiles the relay in memory under the teams' events and subscriptions, and adds up
@@ -18,26 +13,22 @@ limits a node with many cores. Then saturates a relay that has a history, and co
 the events that it stores.
 Needs Go to read the profiles. The report is written to serial.md in the --out directory.`
 
-func (a *app) serialCommand() *cli.Command {
-	return a.suite("serial", "measure the steps that only one core can do", serialHelp, a.runSerial,
-		&cli.FloatFlag{Name: flagRate, Value: fleetload.StandardSerial.Rate, Usage: "publish `N` events a second to the relay in memory"},
-	)
-}
+func (a *app) serialCommand() *cli.Command { return a.benchmarkCommand(serialEntry()) }
 
-func (a *app) runSerial(ctx context.Context, cmd *cli.Command, out io.Writer) error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
+func serialEntry() entry {
+	return entry{
+		name: "serial", usage: "measure the steps that only one core can do", help: serialHelp,
+		flags: []cli.Flag{
+			&cli.FloatFlag{Name: flagRate, Value: fleetload.StandardSerial.Rate, Usage: "publish `N` events a second to the relay in memory"},
+		},
+		benchmark: func(cmd *cli.Command, o *runner.Options) (b runner.Benchmark, err error) {
+			m := sizes(o, fleetload.StandardSerial, fleetload.QuickSerial)
+			applyFlag(cmd, flagRate, cmd.Float, &m.Rate)
+			m.Client, err = fleetClientArgs()
+			if err != nil {
+				return b, err
+			}
+			return m.Benchmark()
+		},
 	}
-	m := sheetOptions(cmd, fleetload.StandardSerial, fleetload.QuickSerial)
-	if cmd.IsSet(flagRate) {
-		m.Rate = cmd.Float(flagRate)
-	}
-	err = m.Run(ctx, fleetload.Options{
-		Relay: cmd.String(flagRelay), Env: cmd.StringSlice(flagEnv), Client: []string{self, fleetClient}, Progress: a.stderr,
-	}, out)
-	if errors.Is(err, fleetload.ErrOptions) {
-		return cmdline.UsageError{Err: err}
-	}
-	return err
 }

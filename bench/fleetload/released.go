@@ -1,0 +1,136 @@
+package fleetload
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/bench/results"
+)
+
+// Results are the steps of a run of "fleet". Its samples follow from them, and fleet.json has
+// these members beside the samples, as version 1.3 wrote them.
+type Results struct {
+	Comparison []Standing `json:"comparison"` // follows from Curves
+
+	Machine results.Machine `json:"machine"`
+	Shape   Shape           `json:"fleet"`
+	Streams Shape           `json:"streams"`
+	Clients int             `json:"client_processes"`
+	Step    time.Duration   `json:"step_ns"`
+	Curves  []*Curve        `json:"curves"`
+	Large   Large           `json:"large"`
+	Flood   Table           `json:"flood"`
+}
+
+// Standing is a deployed server's highest sustained rate under one load. Each list
+// has a figure for each round whose search ended.
+type Standing struct {
+	Form    Form   `json:"form"`
+	Server  string `json:"server"`
+	Title   string `json:"title"`
+	History string `json:"history"`
+
+	Events     []float64 `json:"events_per_second"`
+	Deliveries []float64 `json:"deliveries_per_second"`
+
+	// Ratios are the relay's rate divided by this server's, in the rounds that have both.
+	Ratios []float64 `json:"sluice_ratios,omitempty"`
+	// UndelayedRatios are the same for the relay without a delay.
+	UndelayedRatios []float64 `json:"sluice_without_delay_ratios,omitempty"`
+}
+
+// Upgrade is the results.Upgrade for a fleet.json of version 1.3.
+func Upgrade(text []byte) *results.Benchmark {
+	var r Results
+	if json.Unmarshal(text, &r) != nil || r.Step <= 0 || r.Shape.Agents == 0 {
+		return nil
+	}
+	for _, c := range slices.Concat(r.Curves, r.Large.Curves) {
+		if c == nil {
+			return nil
+		}
+		for _, points := range [][]Point{c.Fixed, c.Points} {
+			for i := range points {
+				points[i].form = c.Form
+			}
+		}
+	}
+	return r.benchmark()
+}
+
+// finish is the runner.Benchmark.Finish of "fleet". The runner has recorded nothing but why a
+// server is missing or has failed.
+func (r *Results) finish(run *results.Run, own *results.Benchmark) {
+	var others []results.Sample
+	for _, s := range own.Samples {
+		form := slices.IndexFunc(forms, func(f Form) bool { return f.title() == s.Load })
+		switch {
+		case form >= 0:
+			r.Curves = withNote(r.Curves, forms[form], s)
+		case s.Load == largeTitle:
+			r.Large.Curves = withNote(r.Large.Curves, Deployed, s)
+		default:
+			others = append(others, s)
+		}
+	}
+	r.Machine = run.Machine
+	*own = *r.benchmark()
+	own.Samples = append(own.Samples, others...)
+	r.Comparison = r.standings(own)
+	run.Released = r
+}
+
+// withNote puts a sample's note into its curve, which it adds if the server has never started.
+func withNote(curves []*Curve, f Form, s results.Sample) []*Curve {
+	i := slices.IndexFunc(curves, func(c *Curve) bool { return c.Form == f && c.Server == s.Server && c.Round == s.Round })
+	if i < 0 {
+		return append(curves, &Curve{Server: s.Server, Form: f, Round: s.Round, Note: s.Note})
+	}
+	curves[i].Note = s.Note
+	return curves
+}
+
+// standings returns those of the servers that have a search, by form.
+func (r *Results) standings(b *results.Benchmark) (all []Standing) {
+	byRound := func(s results.Series) (figures []float64) {
+		for _, round := range slices.Sorted(maps.Keys(s)) {
+			figures = append(figures, s[round])
+		}
+		return figures
+	}
+	for _, f := range []Form{Deployed, Streams} {
+		for _, s := range shownServers {
+			own := b.Series(f.key(s.Name), results.EventsPerSecond)
+			if len(own) == 0 || s.Name == bunDeflate {
+				continue
+			}
+			ratios := func(relay string) []float64 {
+				if relay == s.Name {
+					return nil
+				}
+				return byRound(b.Series(f.key(relay), results.EventsPerSecond).Over(own))
+			}
+			all = append(all, Standing{
+				Form: f, Server: s.Name, Title: s.Title, History: f.contestant(s.Name).history,
+				Events: byRound(own), Deliveries: byRound(b.Series(f.key(s.Name), results.DeliveriesPerSecond)),
+				Ratios: ratios(sluiceDelay), UndelayedRatios: ratios(sluiceNoDelay),
+			})
+		}
+	}
+	return all
+}
+
+// curve returns a server's round with the median highest rate, nil if none has a step.
+func (r *Results) curve(contestant string, f Form) *Curve {
+	rounds := slices.DeleteFunc(slices.Clone(r.Curves), func(c *Curve) bool {
+		return c.Server != contestant || c.Form != f || len(c.Fixed)+len(c.Points) == 0
+	})
+	if len(rounds) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(rounds, func(a, b *Curve) int { return cmp.Compare(a.Highest, b.Highest) })
+	return rounds[len(rounds)/2]
+}

@@ -1,0 +1,123 @@
+package fleetload
+
+import (
+	"encoding/json"
+	"encoding/xml"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/bench/results"
+)
+
+// finished returns the run of some curves.
+func finished(r *Results) *results.Run {
+	run := &results.Run{Format: results.Format, Machine: r.Machine, Benchmarks: []*results.Benchmark{{}}}
+	r.finish(run, run.Benchmarks[0])
+	return run
+}
+
+func TestTheReportLeadsWithNATSAndCentrifugo(t *testing.T) {
+	r := Results{Shape: shapeOf(StandardConsumers), Streams: streamsOf(StandardConsumers), Step: 2 * time.Second}
+	add := func(f Form, contestant string, highest ...float64) {
+		for i, rate := range highest {
+			c := &Curve{Server: contestant, Form: f, Round: i + 1}
+			if rate > 0 {
+				c.add(Point{Rate: rate, Deliveries: int64(rate) * 2 * 10})
+			}
+			c.add(Point{Rate: rate + 1, Missing: 1})
+			c.withinReach([]float64{commonRate})
+			r.Curves = append(r.Curves, c)
+		}
+	}
+	add(Deployed, bunDelay, 4000, 4000, 4000)
+	add(Deployed, sluiceDelay, 4000, 6000, 5000)
+	add(Deployed, natsName, 200, 200, 100)
+	r.Curves[len(r.Curves)-1].Unfinished = true
+	add(Deployed, centrifugoName, 0, 0, 0)
+	add(Streams, sluiceDelay, 20_000)
+	add(Streams, natsName, 25_000)
+	add(Streams, centrifugoName, 8000)
+	add(Streams, sluiceNoDelay, 10_000)
+	add(Distant, sluiceDelay, 15_000)
+	run := finished(&r)
+	reportHas(t, run,
+		"| Teams: events/s against NATS | 5,000 (4,000 to 6,000) | 200 | 25.0x (20.0x to 30.0x) |",
+		"| Streams: events/s without a delay, against NATS | 10,000 | 25,000 | 0.40x |",
+		"a sync of 2 ms: events/s against the plain streams | 15,000 | 20,000 | 0.75x |",
+		"NATS and Centrifugo | 20,000 | 25,000 | 0.80x | at least 2.00x | 0 of 1 rounds |",
+		"| Teams | Sluice | 5,000 (4,000 to 6,000) | 50,000 (40,000 to 60,000) |",
+		"| Teams | Centrifugo | 0 | 0 | 1 |",
+		"| Teams at 1000 | NATS JetStream | 0 |",
+	)
+	nats := r.Comparison[1]
+	if nats.Title != "NATS JetStream" || nats.History != "on disk, not synced" || !slices.Equal(nats.Ratios, []float64{20, 30}) || len(r.Comparison) != 8 {
+		t.Errorf("%+v", r.Comparison)
+	}
+
+	dir := t.TempDir()
+	if err := run.Write(dir, "fleet", "fleet"); err != nil {
+		t.Fatal(err)
+	}
+	var plot struct {
+		Texts  []string   `xml:"text"`
+		Ranges []struct{} `xml:"path"`
+	}
+	text, _ := os.ReadFile(filepath.Join(dir, "fleet.svg"))
+	err := xml.Unmarshal(text, &plot)
+	if err != nil || len(plot.Ranges) != 1 || !slices.Contains(plot.Texts, "250,000 deliveries/s") || strings.Contains(string(text), "%!") {
+		t.Errorf("%v:\n%s", err, text)
+	}
+}
+
+func TestAFixedRateBeyondTheSearchIsNotTried(t *testing.T) {
+	s := stage{setup: setup{contestant: Deployed.contestant(natsName), form: Deployed}}
+	likely, doubtful := s.fixedRates()
+	if !slices.Equal(likely, []float64{quietRate}) || !slices.Equal(doubtful, []float64{commonRate}) {
+		t.Errorf("likely %v, doubtful %v", likely, doubtful)
+	}
+	for failed, tried := range map[float64]int{0: 1, 300: 0, commonRate: 0, commonRate + 1: 1} {
+		c := Curve{Failed: failed}
+		if got := c.withinReach(doubtful); len(got) != tried || len(c.Beyond) != 1-tried {
+			t.Errorf("after failing at %v: tries %v, and not %v", failed, got, c.Beyond)
+		}
+	}
+}
+
+// releasedFile is a fleet.json of version 1.3, without most members of its steps.
+const releasedFile = `{"machine":{"cores":2},"fleet":{"agents":2000},"step_ns":2000000000,"took_ns":1,"curves":[
+	{"server":"sluice-delay","form":"streams","round":1,"highest_rate":900,
+	 "fixed":[{"events_per_second":5000,"routine":{"p99_ns":300000000}}],"points":[{"events_per_second":900,"deliveries":3600}]},
+	{"server":"nats","form":"streams","round":1,"note":"it is not installed"}],
+	"flood":{"rows":[{"act":"calm","events_lost":1}]}}`
+
+func TestAReleasedFileIsRead(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "fleet.json")
+	if err := os.WriteFile(name, []byte(releasedFile), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run, err := results.Read(name, Upgrade)
+	if err != nil {
+		t.Fatal(err)
+	}
+	reportHas(t, run, "| Streams | Sluice | 900 | 1,800 |", "| 300 ms | 0 B | 0 |", "it is not installed", "round 1: missed: history lost")
+	if Upgrade([]byte(`{"format":1,"results":[]}`)) != nil {
+		t.Error("another file was taken for a fleet.json")
+	}
+}
+
+func FuzzUpgrade(f *testing.F) {
+	f.Add(releasedFile)
+	f.Add(`{"fleet":{"agents":1},"step_ns":1,"curves":[null]}`)
+	f.Add(`{"fleet":{"agents":1},"step_ns":1,"curves":[{"form":"x","fixed":[{}],"overload":{}}],"flood":{"rows":[{"act":"x"}]}}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		if b := Upgrade([]byte(text)); b != nil {
+			if _, err := json.Marshal(b); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
