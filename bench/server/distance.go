@@ -34,7 +34,7 @@ func (d Distance) String() string {
 		parts = append(parts, fmt.Sprintf("a sync takes %v more", d.Sync))
 	}
 	if d.NATS > 0 {
-		parts = append(parts, fmt.Sprintf("a history is in a NATS %v away", d.NATS))
+		parts = append(parts, fmt.Sprintf("the relay's history is in a NATS %v away", d.NATS))
 	}
 	if d.Link != (Link{}) {
 		parts = append(parts, "the clients have the "+d.Link.String())

@@ -27,7 +27,7 @@ func atLeast(t *testing.T, what string, took, least time.Duration) {
 
 func TestDistanceNamesAllItsParts(t *testing.T) {
 	d := Distance{Sync: 2 * time.Millisecond}.or(Distance{Sync: time.Second, NATS: 30 * time.Millisecond, Link: Phone})
-	want := "a sync takes 2ms more; a history is in a NATS 30ms away; the clients have the phone link (a round trip of 120ms, 5 Mbit/s, 1 % loss)"
+	want := "a sync takes 2ms more; the relay's history is in a NATS 30ms away; the clients have the phone link (a round trip of 120ms, 5 Mbit/s, 1 % loss)"
 	if d.String() != want || (Distance{}).String() != "" {
 		t.Errorf("got %q and %q", d, Distance{})
 	}

@@ -62,6 +62,17 @@ func distanceOf(cmd *cli.Command) server.Distance {
 	return server.Distance{Sync: cmd.Duration(flagSlowSync), NATS: cmd.Duration(flagNATSRTT), Link: link}
 }
 
+// readSQLite names the benchmarks that read or copy a history's files, which a cluster lacks.
+var readSQLite = []string{"history", "restart", "chat"}
+
+// checkDistance refuses a distance that a benchmark cannot have.
+func checkDistance(benchmark string, d server.Distance) error {
+	if d.NATS > 0 && slices.Contains(readSQLite, benchmark) {
+		return fmt.Errorf("%w: %s measures a history in SQLite, so --%s does not apply", runner.ErrOptions, benchmark, flagNATSRTT)
+	}
+	return nil
+}
+
 // isolateForLinks starts the program again in a private network, if any server has a link.
 func (a *app) isolateForLinks(b runner.Benchmark, o *runner.Options) error {
 	hasLink := func(s server.Spec) bool { return s.Distance.Link.Name != "" || o.Distance.Link.Name != "" }

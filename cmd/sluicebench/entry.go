@@ -93,6 +93,9 @@ func (a *app) runEntry(ctx context.Context, cmd *cli.Command, e entry) error {
 	o := a.commonOptions(cmd)
 	dir := cmd.String(flagOut)
 	data, page := cmp.Or(e.data, e.name), cmp.Or(e.page, e.name)
+	if err := checkDistance(e.name, o.Distance); err != nil {
+		return usageError(err)
+	}
 	b, err := e.benchmark(cmd, &o)
 	if err != nil {
 		return usageError(err)
