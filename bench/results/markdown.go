@@ -117,6 +117,10 @@ func (t Table) grids(b *Benchmark) (grids []grid) {
 		grids[i].rows = append(grids[i].rows, row)
 	}
 	for i := range grids {
+		if len(b.Servers) == 1 {
+			grids[i].dropColumn(1)
+			grids[i].labels--
+		}
 		grids[i].fit()
 	}
 	return grids
@@ -189,12 +193,15 @@ func (g *grid) fit() {
 
 func (g *grid) dropEmptyColumns() {
 	for column := len(g.rows[0]) - 1; column >= g.labels; column-- {
-		if slices.ContainsFunc(g.rows[1:], func(row []string) bool { return row[column] != "" }) {
-			continue
+		if !slices.ContainsFunc(g.rows[1:], func(row []string) bool { return row[column] != "" }) {
+			g.dropColumn(column)
 		}
-		for i, row := range g.rows {
-			g.rows[i] = slices.Delete(row, column, column+1)
-		}
+	}
+}
+
+func (g *grid) dropColumn(column int) {
+	for i, row := range g.rows {
+		g.rows[i] = slices.Delete(row, column, column+1)
 	}
 }
 
