@@ -9,10 +9,26 @@ BENCH_OUT ?= bench/out
 REVISION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
 .PHONY: bench
-bench: $(if $(ONLY),bench-suite,bench-fleet) ## compare the relay with NATS, Centrifugo and Bun (18 minutes)
-	$(if $(ONLY),,$(RETURN) --rounds 1 --consumers 4000 --away 5s --spread 2s --limit 20s --only sluice --only nats --only centrifugo)
+bench: ## measure latency, then the highest rates, beside NATS, Centrifugo and Bun (24 minutes)
+	$(MAKE) -j1 -k $(if $(ONLY),bench-suite,bench-latency bench-fleet bench-short-return)
 
-FLEET = bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
+# Every benchmark takes these. BENCH_FLAGS='--slow-sync 2ms' or '--link far' adds a distance.
+BENCH_FLAGS ?=
+COMMON = --peers '$(PEERS)' --out '$(BENCH_OUT)' $(BENCH_FLAGS)
+
+.PHONY: bench-latency
+bench-latency: build peers rivals ## measure one event's latency to 1,000 and up to 100,000 consumers (7 minutes)
+	bin/sluicebench latency $(COMMON) --rounds $(ROUNDS)
+
+.PHONY: bench-distance
+bench-distance: build peers ## measure slow disks, a distant NATS and far links (7 minutes; needs strace, and root for the links)
+	bin/sluicebench distance $(COMMON) --rounds $(ROUNDS)
+
+.PHONY: bench-short-return
+bench-short-return: build peers
+	$(RETURN) --rounds 1 --consumers 4000 --away 5s --spread 2s --limit 20s --only sluice --only nats --only centrifugo
+
+FLEET = bin/sluicebench fleet $(COMMON) --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
 
 .PHONY: bench-fleet
 bench-fleet: build peers
@@ -30,7 +46,7 @@ bench-variants: build peers ## both loads of "make bench", and the relay without
 bench-fleet-all: build peers ## "make bench-variants", and the forms in memory, Bun with compression and a flood
 	$(FLEET) --only '*'
 
-RETURN = bin/sluicebench return --peers '$(PEERS)' --out '$(BENCH_OUT)'
+RETURN = bin/sluicebench return $(COMMON)
 
 # RETURN_FLAGS='--only sluice --teams' chooses servers and loads; see "sluicebench return --help".
 RETURN_FLAGS ?=
@@ -45,16 +61,16 @@ SMALL_BENCHES := $(addprefix bench-,neighbours serial board chat otlp cursors lo
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
 bench-all: ## run every benchmark but bench-guest (more than an hour)
-	$(MAKE) -j1 -k bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
+	$(MAKE) -j1 -k bench-latency bench-distance bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
 		bench-grants bench-aepws bench-ahead bench-firehose bench-sync
 
 .PHONY: bench-suite
 bench-suite: build rivals ## measure the AEP scenarios beside floors and rivals (13 minutes)
-	bin/sluicebench run --out '$(BENCH_OUT)' --revision '$(REVISION)' --rounds $(ROUNDS) $(ONLY:%=--only '%')
+	bin/sluicebench run $(COMMON) --revision '$(REVISION)' --rounds $(ROUNDS) $(ONLY:%=--only '%')
 
 .PHONY: $(SMALL_BENCHES)
 $(SMALL_BENCHES): bench-%: build
-	bin/sluicebench $* --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+	bin/sluicebench $* $(COMMON) --rounds $(ROUNDS)
 
 bench-serial: ## measure the CPU of an event in steps that only one core can do (2 minutes)
 bench-neighbours: ## measure what one noisy fleet costs the others (3 minutes)
@@ -64,7 +80,7 @@ bench-otlp: ## measure the intake of OpenTelemetry (40 seconds)
 
 .PHONY: bench-history
 bench-history: build $(NATS)
-	bin/sluicebench history --nats '$(NATS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+	bin/sluicebench history --nats '$(NATS)' $(COMMON) --rounds $(ROUNDS)
 	$(MAKE) bench-restart
 
 # The base is version 1.0.0, where internal/testrig/released keeps it. Neither relay has
@@ -77,11 +93,11 @@ bench-restart: ## measure starting on histories of 1 and 10 GiB, the last part o
 	test -x '$(RESTART_BASE)' || $(GO) test -count=1 -v -run TestProgramBuilds ./internal/testrig/released
 	$(GO) build -pgo=off -o bin/sluice-plain ./cmd/sluice
 	$(GO) build -o bin/sluicebench ./cmd/sluicebench
-	bin/sluicebench restart --relay bin/sluice-plain --base '$(RESTART_BASE)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(RESTART_FLAGS)
+	bin/sluicebench restart --relay bin/sluice-plain --base '$(RESTART_BASE)' $(COMMON) --rounds $(ROUNDS) $(RESTART_FLAGS)
 
 .PHONY: bench-ahead
 bench-ahead: build
-	bin/sluicebench ahead
+	bin/sluicebench ahead $(COMMON)
 
 .PHONY: bench-grants
 bench-grants:
@@ -104,38 +120,40 @@ bun:
 
 .PHONY: bench-peers
 bench-peers: build peers ## send one stream through the relay, NATS, Centrifugo and Bun (4 minutes)
-	bin/sluicebench peers --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+	bin/sluicebench peers $(COMMON) --rounds $(ROUNDS)
 
 .PHONY: bench-tls
 bench-tls: build bun ## compare TLS in the relay with nginx in front and with Bun (4 minutes)
-	bin/sluicebench tls --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+	bin/sluicebench tls $(COMMON) --rounds $(ROUNDS)
 
 .PHONY: bench-sync
 bench-sync: build ## measure the encrypted sync relay and its device (7 minutes)
-	bin/sluicebench sync --out '$(BENCH_OUT)'
+	bin/sluicebench sync $(COMMON)
 
 .PHONY: bench-firehose
-bench-firehose: build ## measure the repository event stream (5 minutes)
-	bin/sluicebench firehose --out '$(BENCH_OUT)'
+bench-firehose: build rivals ## measure the repository event stream (5 minutes)
+	bin/sluicebench firehose $(COMMON)
 
 .PHONY: bench-aepws
 bench-aepws: build ## measure the aep-0.1 binding (8 minutes)
-	bin/sluicebench aepws --out '$(BENCH_OUT)'
+	bin/sluicebench aepws $(COMMON)
 
 .PHONY: bench-node
 bench-node: build ## simulate a node with up to a million consumers (2 minutes, 3 GB)
-	bin/sluicebench node --out '$(BENCH_OUT)'
+	bin/sluicebench node $(COMMON)
 
 # GUEST_FLAGS='--tls 0 --plain 100000,1000000' chooses the sizes; see "sluicebench guest --help".
 GUEST_FLAGS ?=
 
 .PHONY: bench-guest
 bench-guest: build ## measure up to 500,000 real sockets in an emulated guest (about 40 minutes, 10 GB; needs QEMU)
-	bin/sluicebench guest --out '$(BENCH_OUT)' $(GUEST_FLAGS)
+	bin/sluicebench guest $(COMMON) $(GUEST_FLAGS)
 
 .PHONY: bench-quick
 bench-quick: build rivals ## check that the benchmark suite runs; ignore its figures
 	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(REVISION)'
+	bin/sluicebench latency --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+	bin/sluicebench distance --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench fleet --quick --only '*' --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench return --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
@@ -177,11 +195,21 @@ benchcmp: ## compare benchmarks with those of revision BASE (needs git)
 	$(GO) tool benchstat bench/out/old.txt bench/out/new.txt
 
 # A profile records the program's path, so the relay runs from a neutral directory.
+# Only a run of all the usual loads stands for the relay's work, and becomes the input of PGO.
 .PHONY: profile
-profile: build ## record CPU, heap, lock and wait profiles and refresh the PGO input
+profile: build ## record CPU, heap, lock and wait profiles in a new folder; without ONLY, refresh default.pgo
 	@mkdir -p /tmp/sluice-profile && cp bin/sluice /tmp/sluice-profile/
-	rm -f profiles/out/*.pprof
-	bin/sluicebench profile --relay /tmp/sluice-profile/sluice --out profiles/out $(ONLY:%=--only '%')
+	bin/sluicebench profile --relay /tmp/sluice-profile/sluice --out profiles/out $(ONLY:%=--only '%') $(BENCH_FLAGS)
 	@rm -r /tmp/sluice-profile
-	$(GO) tool pprof -proto -output cmd/sluice/default.pgo profiles/out/*.cpu.pprof
-	$(GO) tool pprof -top -nodecount 25 bin/sluice cmd/sluice/default.pgo
+	$(if $(ONLY)$(BENCH_FLAGS),,$(GO) tool pprof -proto -output cmd/sluice/default.pgo profiles/out/latest/*.cpu.pprof)
+	$(GO) tool pprof -top -nodecount 25 profiles/out/latest/*.cpu.pprof
+
+# OLD and NEW name two folders of profiles/out. With HTTP= there is only the table.
+OLD  ?=
+NEW  ?=
+HTTP ?= localhost:0
+
+.PHONY: profile-diff
+profile-diff: ## show what changed between the last two runs of "make profile", as a table and in the browser
+	$(GO) build -o bin/sluicebench ./cmd/sluicebench
+	bin/sluicebench profile-diff --http '$(HTTP)' $(ONLY:%=--only '%') $(OLD) $(NEW)

@@ -35,7 +35,7 @@ type relay struct{ *server.Server }
 
 // relayOf returns a trial's relay. The trial fails if that logs an error.
 func relayOf(t *runner.Trial) relay {
-	t.Defer(t.Server.CheckLog)
+	t.Defer(t.Server.StopChecked)
 	return relay{t.Server}
 }
 

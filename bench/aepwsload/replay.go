@@ -55,7 +55,7 @@ func (o Replay) open(ctx context.Context, t *runner.Trial) (runner.Play, error) 
 	if err != nil {
 		return nil, err
 	}
-	t.Defer(other.CheckLog)
+	t.Defer(other.StopChecked)
 	r := &replays{Replay: o, t: t, own: relayOf(t), other: relay{other}}
 	if err := errors.Join(r.own.fill(o.Events), r.other.fill(o.Events)); err != nil {
 		return nil, err

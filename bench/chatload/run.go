@@ -81,7 +81,7 @@ func (o Options) round(ctx context.Context, t *runner.Trial, name string, join t
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(t.Server.Stop(), t.Server.CheckLog()); err != nil {
+	if err := t.Server.StopChecked(); err != nil {
 		return err
 	}
 	db, err := sqldb.Open(sqldb.Source(filepath.Join(t.Server.Setting("SLUICE_DATA"), historystore.FileName), time.Second))

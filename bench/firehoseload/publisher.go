@@ -42,7 +42,7 @@ type publisher struct {
 
 // openRelay connects consumers that read and consumers that never do, and a publisher.
 func openRelay(ctx context.Context, t *runner.Trial, healthy, stalled int) (*publisher, error) {
-	t.Defer(t.Server.CheckLog)
+	t.Defer(t.Server.StopChecked)
 	request := load.Upgrade(streamPath, "")
 	a, err := connect(ctx, t, load.Class{Name: "healthy", Count: healthy, Request: request},
 		load.Class{Name: "stalled", Count: stalled, Request: request, Stalled: true, RecvBytes: 1})

@@ -90,7 +90,7 @@ func upstreamLoad(frames int) runner.Load {
 	}
 	l.Open = runner.EachRound(func(ctx context.Context, t *runner.Trial) error {
 		t.Close(h.Close)
-		t.Defer(t.Server.CheckLog)
+		t.Defer(t.Server.StopChecked)
 		ctx, cancel := context.WithTimeout(ctx, 2*ioTimeout)
 		defer cancel()
 		select {

@@ -43,8 +43,6 @@ type Fleet struct {
 	// and the variants, and "large". For Neighbours it names rows, and none means all.
 	Only []string
 
-	// ProfileName, if set, names the relay's profiles instead of the part's label.
-	ProfileName string
 	// ClientProfiles is a directory for the client's CPU profiles, "" for none.
 	ClientProfiles string
 }

@@ -1,7 +1,6 @@
 package fleetload
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -121,7 +120,7 @@ func (s *stage) try(ctx context.Context, c *Curve, of offer) (Point, error) {
 		return Point{}, err
 	}
 	var attempts []Point
-	best, err := runner.Step(s.trial, cmp.Or(s.options.ProfileName, s.label()), func(func() float64) (Point, error) {
+	best, err := runner.Step(s.trial, s.label(), func(func() float64) (Point, error) {
 		p, err := s.step(ctx, of)
 		attempts = append(attempts, p)
 		return p, err

@@ -76,7 +76,7 @@ func (o Options) Benchmark() runner.Benchmark {
 			if m.every > 0 {
 				own.template = template(m.every)
 			}
-			t.Defer(func() error { return errors.Join(own.relay.Stop(), own.relay.CheckLog()) })
+			t.Defer(own.relay.StopChecked)
 			return func(ctx context.Context) error {
 				return t.Measure(m.name, func() ([]results.Value, error) { return own.measure(ctx, o.Round) })
 			}, nil

@@ -96,7 +96,7 @@ func (s *logSet) feed(ctx context.Context, name string, trials []*runner.Trial, 
 	}
 	held, err := heldSamples(relays[0], events.Samples)
 	for _, relay := range relays {
-		err = errors.Join(err, Stop(relay))
+		err = errors.Join(err, relay.StopChecked())
 	}
 	if err != nil {
 		return err

@@ -88,9 +88,6 @@ func Start(ctx context.Context, s *server.Server) (time.Duration, error) {
 	return AwaitReady(ctx, s)
 }
 
-// Stop shuts a relay down. It fails unless the relay exits cleanly and has logged no error.
-func Stop(s *server.Server) error { return errors.Join(s.Stop(), s.CheckLog()) }
-
 // Starts returns a load whose relays take turns to start, so that only one runs at a time. play
 // finds its relay ready, after that much CPU time, and must leave it running.
 func Starts(name string, relays []server.Spec, play func(ctx context.Context, t *runner.Trial, cpu time.Duration) error) runner.Load {
@@ -103,8 +100,8 @@ func Starts(name string, relays []server.Spec, play func(ctx context.Context, t 
 				if err == nil {
 					err = play(ctx, t, cpu)
 				}
-				return errors.Join(err, Stop(t.Server))
-			}, errors.Join(err, Stop(t.Server))
+				return errors.Join(err, t.Server.StopChecked())
+			}, errors.Join(err, t.Server.StopChecked())
 		},
 	}
 }

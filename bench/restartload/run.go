@@ -155,7 +155,7 @@ func (b *bench) bothSizes(after string) runner.Load {
 				if after == afterStop {
 					return b.kill(ctx, t.Server)
 				}
-				return Stop(t.Server)
+				return t.Server.StopChecked()
 			})
 			ready, err := AwaitReady(ctx, t.Server)
 			return func(ctx context.Context) error {

@@ -13,7 +13,6 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/restartload"
 	"github.com/sluice-relay/sluice/bench/results"
 	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/bench/server"
@@ -44,7 +43,7 @@ func demoEvents() (*fleet.Fleet, error) {
 var errDemoEnded = errors.New("the demo has no more events")
 
 // stopChecked makes a trial fail if its relay logs an error or does not shut down cleanly.
-func stopChecked(t *runner.Trial) { t.Defer(func() error { return restartload.Stop(t.Server) }) }
+func stopChecked(t *runner.Trial) { t.Defer(t.Server.StopChecked) }
 
 // audience is a relay with a publisher and equal consumers that offer
 // compression. Only the witness decompresses: thousands of inflaters would take

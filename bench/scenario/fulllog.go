@@ -90,7 +90,7 @@ func fillLog(log restartload.Log) runner.Load {
 				p, err = postDemo(ctx, t.Server, source, int(min(left>>12+1, 1000)), lines, 1)
 				left -= p.bytes
 			}
-			if err := errors.Join(err, restartload.Stop(t.Server)); err != nil {
+			if err := errors.Join(err, t.Server.StopChecked()); err != nil {
 				return err
 			}
 			return os.Rename(part.Dir, log.Dir)

@@ -68,6 +68,9 @@ func (s *Server) AwaitMetric(ctx context.Context, name string, want float64) (er
 	return fmt.Errorf("%s is %v, not %v", name, got, want)
 }
 
+// StopChecked shuts a relay down, and fails unless it exits cleanly and has logged no error.
+func (s *Server) StopChecked() error { return errors.Join(s.Stop(), s.CheckLog()) }
+
 // CheckLog returns the first error that a relay has logged.
 func (s *Server) CheckLog() error {
 	if lines := s.Problems(); len(lines) > 0 {

@@ -5,10 +5,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"net/netip"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -158,4 +160,18 @@ func TestPortsDifferAndAreNotTheKernels(t *testing.T) {
 		}
 		seen[port] = true
 	}
+}
+
+// The admin port is taken at first, by a socket that does not listen, so the relay opens it late.
+func TestAStartedRelayAnswersOnItsAdminListener(t *testing.T) {
+	spec := Sluice()
+	spec.Prepare = func(_ context.Context, s *Server) ([]string, error) {
+		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+		must(t, err)
+		time.AfterFunc(time.Second, func() { _ = syscall.Close(fd) })
+		admin := netip.MustParseAddrPort(s.Admin)
+		return nil, syscall.Bind(fd, &syscall.SockaddrInet4{Addr: admin.Addr().As4(), Port: int(admin.Port())})
+	}
+	_, err := start(t, Options{}, spec).Page("/metrics")
+	must(t, err)
 }

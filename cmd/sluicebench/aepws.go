@@ -13,8 +13,6 @@ group commit, heartbeats for 10,000 idle sessions, and a replay of 100,000 event
 during live traffic. The relay runs in a separate process. The report is written
 to aepws.md in the --out directory.`
 
-func (a *app) aepwsCommand() *cli.Command { return a.benchmarkCommand(aepwsEntry()) }
-
 func aepwsEntry() entry {
 	return entry{
 		name: "aepws", usage: "measure the aep-0.1 WebSocket binding", help: aepwsHelp,
@@ -23,8 +21,6 @@ func aepwsEntry() entry {
 		},
 	}
 }
-
-func (a *app) aheadCommand() *cli.Command { return a.benchmarkCommand(aheadEntry()) }
 
 func aheadEntry() entry {
 	return entry{

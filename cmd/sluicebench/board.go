@@ -18,8 +18,6 @@ const (
 	flagQuestionEvery = "question-every"
 )
 
-func (a *app) boardCommand() *cli.Command { return a.benchmarkCommand(boardEntry()) }
-
 func boardEntry() entry {
 	flags := []cli.Flag{
 		&cli.IntFlag{Name: flagRounds, Value: 1, Usage: "measure `N` times as long"},

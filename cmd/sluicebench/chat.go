@@ -11,8 +11,6 @@ const chatHelp = `Streams 1,000 replies at once, each at 50 tokens a second, wit
 Measures the time to the first piece, the relay's CPU time, and the bytes that its
 history stores. The report is written to chat.md in the --out directory.`
 
-func (a *app) chatCommand() *cli.Command { return a.benchmarkCommand(chatEntry()) }
-
 func chatEntry() entry {
 	return entry{
 		name: "chat", usage: "measure streamed replies", help: chatHelp,

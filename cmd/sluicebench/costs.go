@@ -13,8 +13,6 @@ const compressHelp = `Delivers the demo's events to groups of 2 to 3,000 consume
 /stream, with each value of SLUICE_COMPRESS. Compares bytes and CPU time per delivery,
 and idle memory. The report is written to compress.md in the --out directory.`
 
-func (a *app) compressCommand() *cli.Command { return a.benchmarkCommand(compressEntry()) }
-
 func compressEntry() entry {
 	return entry{
 		name: "compress", usage: "measure what compression saves and costs", help: compressHelp,
@@ -35,8 +33,6 @@ const cursorsHelp = `Delivers the demo's events to 1,000 consumers of /socket an
 and without cursors, and compares the CPU time per delivery. The report is written
 to cursors.md in the --out directory.`
 
-func (a *app) cursorsCommand() *cli.Command { return a.benchmarkCommand(cursorsEntry()) }
-
 func cursorsEntry() entry {
 	return entry{
 		name: "cursors", usage: "measure what cursors add to fan-out", help: cursorsHelp,
@@ -52,8 +48,6 @@ const historyHelp = `Compares ingest with and without SLUICE_HISTORY. With --nat
 cluster node's fan-out with a single relay's. It then fills a SQLite log and measures
 session lookups, catching up from a cursor, and live latency beside 100 readers. Set
 TMPDIR to choose the disk. The report is written to history.md in the --out directory.`
-
-func (a *app) historyCommand() *cli.Command { return a.benchmarkCommand(historyEntry()) }
 
 func historyEntry() entry {
 	return entry{
@@ -84,8 +78,6 @@ func historyEntry() entry {
 const tokensHelp = `Connects 10,000 streams at once, each with its own signed token, and compares the
 live consumers' latency with the same herd using a plain token. The report is
 written to tokens.md in the --out directory.`
-
-func (a *app) tokensCommand() *cli.Command { return a.benchmarkCommand(tokensEntry()) }
 
 func tokensEntry() entry {
 	return entry{

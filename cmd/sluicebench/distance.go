@@ -22,8 +22,6 @@ beside NATS JetStream on the same disk. Then measures a reader on four links, be
 plain TCP copy. A row that needs root or a missing tool is left out, with a message.
 The report is written to distance.md in the --out directory.`
 
-func (a *app) distanceCommand() *cli.Command { return a.benchmarkCommand(distanceEntry()) }
-
 func distanceEntry() entry {
 	return entry{
 		name: "distance", usage: "measure slow disks, a distant NATS and far links", help: distanceHelp,

@@ -1,23 +1,15 @@
 // Command sluicebench benchmarks the relay against its rivals, and serves a
 // WebSocket echo for external conformance suites.
 //
-//	sluicebench fleet    measure the relay and its peers under teams of agents, and under streams
-//	sluicebench serial   measure the steps that only one core can do
-//	sluicebench board    measure viewers of the session list
-//	sluicebench neighbours  measure what one noisy fleet costs the others
-//	sluicebench return   measure readers that all come back at once
-//	sluicebench chat     measure streamed replies
-//	sluicebench run      run the benchmark suite
-//	sluicebench list     list its scenarios
-//	sluicebench report   render the report of a run again
-//	sluicebench compare  show what changed between two runs
-//	sluicebench profile  record profiles of the relay under the suite's loads
-//	sluicebench sync     measure the encrypted sync relay
-//	sluicebench firehose  measure the repository event stream
-//	sluicebench aepws    measure the aep-0.1 WebSocket binding
-//	sluicebench node     measure a large node on simulated sockets
-//	sluicebench tls      measure the cost of TLS
-//	sluicebench echo     serve WebSocket echo through the relay's own code
+// Each benchmark is an entry in the table in main.go. An entry turns its flags into a
+// runner.Benchmark, and entry.go runs that and writes its files. The other commands are:
+//
+//	sluicebench list          list the scenarios of "run"
+//	sluicebench report        render a file of results again
+//	sluicebench compare       show what changed between two runs
+//	sluicebench profile       record profiles of the relay under load
+//	sluicebench profile-diff  show what changed between two runs of that
+//	sluicebench echo          serve WebSocket echo through the relay's own code
 //
 // It owns its command line, the signals and the exit code, and nothing else:
 // what the commands do is done by the packages below internal and bench.

@@ -23,18 +23,19 @@ import (
 
 // The flags that every benchmark has, and some that several have.
 const (
-	flagRelay    = "relay"
-	flagPeers    = "peers"
-	flagRivals   = "rivals"
-	flagOut      = "out"
-	flagEnv      = "env"
-	flagQuick    = "quick"
-	flagRounds   = "rounds"
-	flagRev      = "revision"
-	flagProfile  = "profile"
-	flagSlowSync = "slow-sync"
-	flagNATSRTT  = "nats-rtt"
-	flagLink     = "link"
+	flagRelay         = "relay"
+	flagPeers         = "peers"
+	flagRivals        = "rivals"
+	flagOut           = "out"
+	flagEnv           = "env"
+	flagQuick         = "quick"
+	flagRounds        = "rounds"
+	flagRev           = "revision"
+	flagProfile       = "profile"
+	flagProfileLength = "profile-length"
+	flagSlowSync      = "slow-sync"
+	flagNATSRTT       = "nats-rtt"
+	flagLink          = "link"
 
 	flagOnly      = "only"
 	flagTargets   = "targets"
@@ -62,7 +63,7 @@ type entry struct {
 
 func commonFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: flagRelay, Value: "bin/sluice", Usage: "`PATH` to the sluice binary"},
+		relayFlag(),
 		&cli.StringFlag{Name: flagPeers, Value: "bin/peers", Usage: "`DIR` with the peers and their settings"},
 		&cli.StringFlag{Name: flagOut, Value: "bench/out", Usage: "`DIR` for the report"},
 		&cli.StringSliceFlag{Name: flagEnv, Usage: "set `NAME=VALUE` in the relay's environment; may be repeated"},
@@ -70,19 +71,26 @@ func commonFlags() []cli.Flag {
 		&cli.IntFlag{Name: flagRounds, Usage: "run `N` rounds instead of the default", HideDefault: true},
 		&cli.StringFlag{Name: flagRev, Usage: "`REV` to name in the report", DefaultText: "the relay's own"},
 		&cli.BoolFlag{Name: flagProfile, Usage: "also write profiles of the relay to the --out directory"},
+		&cmdline.DurationFlag{Name: flagProfileLength, Usage: "`DURATION` of each profile, in whole seconds", DefaultText: "about a step"},
 		delayFlag(flagSlowSync, "add this `DURATION` to each sync of a server's disk (needs strace)"),
 		delayFlag(flagNATSRTT, "keep each relay's history in a NATS with a round trip of `DURATION`"),
 		linkFlag(),
 	}
 }
 
+// withCommonFlags adds to a command's own flags the common ones that it neither has nor leaves out.
+func withCommonFlags(own []cli.Flag, without ...string) []cli.Flag {
+	for _, f := range own {
+		without = append(without, f.Names()[0])
+	}
+	common := slices.DeleteFunc(commonFlags(), func(f cli.Flag) bool { return slices.Contains(without, f.Names()[0]) })
+	return append(own, common...)
+}
+
 // benchmarkCommand returns the command of an entry.
 func (a *app) benchmarkCommand(e entry) *cli.Command {
-	common := slices.DeleteFunc(commonFlags(), func(f cli.Flag) bool {
-		return slices.ContainsFunc(e.flags, func(own cli.Flag) bool { return own.Names()[0] == f.Names()[0] })
-	})
 	return &cli.Command{
-		Name: e.name, Usage: e.usage, Description: e.help, Flags: append(e.flags, common...),
+		Name: e.name, Usage: e.usage, Description: e.help, Flags: withCommonFlags(e.flags),
 		Action: interruptible(func(ctx context.Context, cmd *cli.Command) error { return a.runEntry(ctx, cmd, e) }),
 	}
 }
@@ -100,6 +108,7 @@ func (a *app) runEntry(ctx context.Context, cmd *cli.Command, e entry) error {
 	if err != nil {
 		return usageError(err)
 	}
+	applyFlag(cmd, flagProfileLength, cmd.Duration, &o.ProfileLength)
 	if err := a.isolateForLinks(b, &o); err != nil {
 		return err
 	}

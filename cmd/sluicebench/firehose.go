@@ -12,8 +12,6 @@ with a bare write loop (the floor). Also measures 100 readers alongside 1,000
 stalled consumers, and relaying an upstream host's stream. The report is written
 to firehose.md in the --out directory.`
 
-func (a *app) firehoseCommand() *cli.Command { return a.benchmarkCommand(firehoseEntry()) }
-
 func firehoseEntry() entry {
 	return entry{
 		name: "firehose", usage: "measure the repository event stream", help: firehoseHelp,

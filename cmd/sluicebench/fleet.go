@@ -55,8 +55,6 @@ delay), sluice-sse, sluice-gzip and bun-deflate (only deployed), and bun (only i
    sluicebench fleet --only sluice-delay-deployed --rates 1000 --step 8s --profile
    sluicebench fleet --only sluice-delay-plain --consumers 1000000`
 
-func (a *app) fleetCommand() *cli.Command { return a.benchmarkCommand(fleetEntry()) }
-
 func fleetEntry() entry {
 	return entry{
 		name: "fleet", usage: "measure the relay and its peers under teams of agents, and under streams", help: fleetHelp,

@@ -34,8 +34,6 @@ const (
 	flagTLS       = "tls"
 )
 
-func (a *app) guestCommand() *cli.Command { return a.benchmarkCommand(guestEntry()) }
-
 func guestEntry() entry {
 	return entry{
 		name: "guest", usage: "measure a large node on real sockets, in an emulated guest", help: guestHelp,

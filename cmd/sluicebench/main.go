@@ -37,6 +37,18 @@ func (a *app) main(ctx context.Context, args []string) int {
 	return cmdline.Exit(a.stderr, "sluicebench", a.command().Run(ctx, args), exitUsage)
 }
 
+// benchmarks is the table of all benchmarks, in the order of the help.
+func benchmarks() []entry {
+	return []entry{
+		latencyEntry(), fleetEntry(), returnEntry(), distanceEntry(),
+		neighboursEntry(), serialEntry(), boardEntry(), chatEntry(), otlpEntry(),
+		runSuiteEntry(), peersEntry(), tlsEntry(), loopsEntry(), adminEntry(),
+		compressEntry(), cursorsEntry(), tokensEntry(), historyEntry(), restartEntry(),
+		nodeEntry(), guestEntry(),
+		aepwsEntry(), aheadEntry(), firehoseEntry(), syncEntry(),
+	}
+}
+
 // command returns the root of the command tree.
 func (a *app) command() *cli.Command {
 	root := &cli.Command{
@@ -45,16 +57,6 @@ func (a *app) command() *cli.Command {
 		Writer:         a.stdout,
 		ErrWriter:      a.stderr,
 		ExitErrHandler: func(context.Context, *cli.Command, error) {}, // main reports
-		Commands: []*cli.Command{
-			a.benchmarkCommand(latencyEntry()), a.fleetCommand(), a.fleetClientCommand(), a.serialCommand(), a.boardCommand(), a.neighboursCommand(), a.returnCommand(),
-			a.runCommand(), a.peersCommand(), a.listCommand(), a.reportCommand(), a.compareCommand(), a.profileCommand(), a.echoCommand(),
-			a.syncCommand(), a.syncRelayCommand(), a.syncProbeCommand(),
-			a.firehoseCommand(),
-			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(), a.nodeCommand(),
-			a.compressCommand(), a.cursorsCommand(), a.chatCommand(), a.otlpCommand(),
-			a.tokensCommand(), a.tlsCommand(), a.historyCommand(), a.restartCommand(), a.adminCommand(),
-			a.distanceCommand(), a.guestCommand(), a.guestInsideCommand(),
-		},
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			if name := cmd.Args().First(); name != "" {
 				return cmdline.UsageError{Err: fmt.Errorf("unknown command %q%s: see sluicebench --help", name, cmdline.SuggestCommand(cmd, name))}
@@ -62,6 +64,13 @@ func (a *app) command() *cli.Command {
 			return cli.ShowRootCommandHelp(cmd)
 		},
 	}
+	for _, e := range benchmarks() {
+		root.Commands = append(root.Commands, a.benchmarkCommand(e))
+	}
+	root.Commands = append(root.Commands,
+		a.listCommand(), a.reportCommand(), a.compareCommand(), a.profileCommand(), a.profileDiffCommand(), a.echoCommand(),
+		a.fleetClientCommand(), a.syncRelayCommand(), a.syncProbeCommand(), a.guestInsideCommand(),
+	)
 	return cmdline.Prepare(root)
 }
 
@@ -80,20 +89,4 @@ func interruptible(action cli.ActionFunc) cli.ActionFunc {
 
 func relayFlag() cli.Flag {
 	return &cli.StringFlag{Name: flagRelay, Value: "bin/sluice", Usage: "`PATH` to the sluice binary"}
-}
-
-func outFlag() cli.Flag {
-	return &cli.StringFlag{Name: flagOut, Value: "bench/out", Usage: "`DIR` for the report"}
-}
-
-func envFlag() cli.Flag {
-	return &cli.StringSliceFlag{Name: flagEnv, Usage: "set `NAME=VALUE` in the relay's environment; may be repeated"}
-}
-
-func quickFlag() cli.Flag {
-	return &cli.BoolFlag{Name: flagQuick, Usage: "run a short smoke test of each kind of load"}
-}
-
-func roundsFlag() cli.Flag {
-	return &cli.IntFlag{Name: flagRounds, Usage: "run `N` rounds instead of the default"}
 }

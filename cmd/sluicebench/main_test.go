@@ -147,8 +147,8 @@ func TestReport(t *testing.T) {
 }
 
 func TestProfiledPartsOfTheFleet(t *testing.T) {
-	for pattern, want := range map[string]int{"fleet-*": 9, "fleet-*tls": 2, "fleet-delay-plain": 1, "ingest": 0} {
-		if got := fleetParts([]string{pattern}); len(got) != want {
+	for pattern, want := range map[string]int{"fleet-*": 9, "fleet-*tls": 2, "fleet-delay-plain": 1, "ingest": 1, "nothing": 0} {
+		if got := selectedLoads([]string{pattern}, time.Second); len(got) != want {
 			t.Errorf("%s: %v, want %d parts", pattern, got, want)
 		}
 	}

@@ -20,8 +20,6 @@ exports, sessions, connections and filters.
    sluicebench neighbours --relay old/sluice --out bench/out/old
    sluicebench neighbours --only exports --profile`
 
-func (a *app) neighboursCommand() *cli.Command { return a.benchmarkCommand(neighboursEntry()) }
-
 func neighboursEntry() entry {
 	return entry{
 		name: "neighbours", usage: "measure what one noisy fleet costs the others", help: neighboursHelp,

@@ -13,8 +13,6 @@ on simulated sockets. Measures the heap, idle CPU and the longest turn, also dur
 a mass reconnect. It needs about 3 GB of memory. The report is written to node.md
 in the --out directory.`
 
-func (a *app) nodeCommand() *cli.Command { return a.benchmarkCommand(nodeEntry()) }
-
 func nodeEntry() entry {
 	return entry{
 		name: "node", usage: "measure a large node on simulated sockets", help: nodeHelp,

@@ -12,8 +12,6 @@ a coding agent's mix, of which most are dropped, and a framework's, of which non
 Measures records a second, the relay's CPU time for a record, and how long the loops
 take to answer meanwhile. The report is written to otlp.md in the --out directory.`
 
-func (a *app) otlpCommand() *cli.Command { return a.benchmarkCommand(otlpEntry()) }
-
 func otlpEntry() entry {
 	return entry{
 		name: "otlp", usage: "measure the intake of OpenTelemetry", help: otlpHelp,

@@ -5,20 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
+	"os/exec"
+	"os/signal"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
+	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/bench/fleetload"
-	"github.com/sluice-relay/sluice/bench/report"
-	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/profiling"
 	"github.com/sluice-relay/sluice/bench/scenario"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
@@ -26,122 +25,140 @@ import (
 const flagLength = "length"
 
 const profileHelp = `Runs loads against the relay and records its CPU, heap, lock and wait profiles
-meanwhile, one file each, as LOAD.cpu.pprof and so on. By default it runs these
-on a deployed relay, which takes about two minutes:
+meanwhile, as LOAD.cpu.pprof and so on. Each run gets a new folder in the --out
+directory, with a copy of the relay. Links there lead to the latest profiles. By default
+it runs these loads on a deployed relay, which takes about three minutes:
 
+   latency               one event at a time to 10,000 consumers, for 10 s
    fleet-delay-deployed  teams, with consumers on WebSockets
    fleet-sse-deployed    teams, with consumers that follow as the public clients do
    fleet-delay-streams   streams
    return                10,000 readers connect, stay away and come back, as in "sluicebench
-                         return". Both arrivals are recorded for 8 s, whatever --length is.
+                         return". Both arrivals are recorded for 8 s.
 
 --only also takes fleet-deployed and fleet-streams, which have no delay, fleet-plain, fleet-tls,
 fleet-delay-plain, fleet-delay-tls and the scenarios of "sluicebench list".
 
-   sluicebench profile --out profiles/out
    sluicebench profile --only fanout-ws-10k-one --length 20s
-   go tool pprof -http=: bin/sluice profiles/out/fleet-delay-deployed.cpu.pprof`
+   go tool pprof -http=: profiles/out/fleet-delay-deployed.cpu.pprof`
 
-// These rates, in events per second, keep about one core busy in a deployed relay.
-const (
-	profiledRate       = 2500
-	profiledStreamRate = 20_000
-)
+// usualProfiles make up the relay's profile for PGO.
+var usualProfiles = []string{"latency", "fleet-delay-deployed", "fleet-sse-deployed", "fleet-delay-streams", "return"}
 
-// returnLoad is the load of readers that come back.
-const returnLoad = "return"
+// profiled is a load that can be profiled: a benchmark's command line.
+type profiled struct {
+	name string
+	args string
+	// renames says that its profiles take its name. The others have names of their own.
+	renames bool
+}
 
-// profiledLoads are the default, and so make up the relay's profile for PGO.
-var profiledLoads = []string{"fleet-delay-deployed", "fleet-sse-deployed", "fleet-delay-streams", returnLoad}
+// selectedLoads returns the loads that match a pattern, for profiles of that length.
+func selectedLoads(patterns []string, length time.Duration) []profiled {
+	loads := []profiled{
+		{"latency", "latency --only sluice --consumers 10000", true},
+		{"return", "return --only sluice --cases away", false},
+	}
+	for _, part := range []string{"plain", "tls", "delay-plain", "delay-tls", "deployed", "delay-deployed", "sse-deployed", "streams", "delay-streams"} {
+		rate := 2500 // either rate keeps about one core busy in a deployed relay
+		if strings.HasSuffix(part, "streams") {
+			rate = 20_000
+		}
+		// The step is a second longer, so that the relay stays busy for the whole profile.
+		args := fmt.Sprintf("fleet --only sluice-%s --rates %d --step %v --%s %v", part, rate, length+time.Second, flagProfileLength, length)
+		loads = append(loads, profiled{"fleet-" + part, args, true})
+	}
+	for _, s := range scenario.Suite() {
+		args := fmt.Sprintf("run --only %s --targets sluice --rivals= --%s %v", s.Name, flagProfileLength, length)
+		loads = append(loads, profiled{s.Name, args, false})
+	}
+	return slices.DeleteFunc(loads, func(l profiled) bool { return !isSelected(l.name, patterns) })
+}
 
 func (a *app) profileCommand() *cli.Command {
 	return &cli.Command{
-		Name:        "profile",
-		Usage:       "record profiles of the relay under load",
-		Description: profileHelp,
-		Flags: []cli.Flag{
-			relayFlag(),
-			&cli.StringSliceFlag{Name: flagOnly, Value: profiledLoads, Usage: "run only loads that match `PATTERN`; may be repeated"},
-			envFlag(),
-			&cli.StringFlag{Name: flagOut, Value: "profiles/out", Usage: "`DIR` for the profiles"},
-			&cmdline.DurationFlag{Name: flagLength, Value: 20 * time.Second, Usage: "`DURATION` of each profile, at least 1s"},
-		},
+		Name: "profile", Usage: "record profiles of the relay under load", Description: profileHelp,
+		Flags: withCommonFlags([]cli.Flag{
+			&cli.StringSliceFlag{Name: flagOnly, Value: usualProfiles, Usage: "run only loads that match `PATTERN`; may be repeated"},
+			profilesFlag(),
+			&cmdline.DurationFlag{Name: flagLength, Value: 20 * time.Second, Usage: "`DURATION` of the profiles of teams, streams and scenarios, at least 1s"},
+		}, flagQuick, flagRounds, flagRev, flagProfile, flagProfileLength),
 		Action: interruptible(a.runProfile),
 	}
 }
 
+func profilesFlag() cli.Flag {
+	return &cli.StringFlag{Name: flagOut, Value: "profiles/out", Usage: "`DIR` for the runs' folders"}
+}
+
 func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
-	length := cmd.Duration(flagLength)
+	length, relay := cmd.Duration(flagLength), cmd.String(flagRelay)
 	if length < time.Second {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s %v is less than 1s", flagLength, length)}
 	}
-	dir := cmd.String(flagOut)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	loads := selectedLoads(cmd.StringSlice(flagOnly), length)
+	if len(loads) == 0 {
+		return cmdline.UsageError{Err: errors.New("nothing to run: see sluicebench profile --help for the loads")}
+	}
+	program, err := exec.LookPath(relay)
+	if err != nil {
 		return err
 	}
-	r := recorder{dir: dir, length: length}
-	// Run a second longer, so that the relay stays busy for the whole profile.
-	length += time.Second
-	err := a.profileScenarios(ctx, cmd)
-	for _, part := range fleetParts(cmd.StringSlice(flagOnly)) {
-		if err != nil && !errors.Is(err, runner.ErrOptions) {
-			break
+	run, err := profiling.NewRun(cmd.String(flagOut), program, revisionOf(ctx, program), time.Now())
+	if err != nil {
+		return err
+	}
+	for _, l := range loads {
+		if err := a.record(ctx, cmd, l, run); err != nil {
+			return fmt.Errorf("%s: %w", l.name, err)
 		}
-		o := fleetload.Standard
-		o.Only = []string{part}
-		o.Step = length
-		o.Rates = []float64{profiledRate}
-		if strings.HasSuffix(part, string(fleetload.Streams)) {
-			o.Rates = []float64{profiledStreamRate}
-		}
-		o.ProfileName = fleetLoad(part)
-		err = a.profileFleet(ctx, cmd, o)
 	}
-	if isSelected(returnLoad, cmd.StringSlice(flagOnly)) && (err == nil || errors.Is(err, runner.ErrOptions)) {
-		err = a.profileReturn(ctx, cmd)
-	}
-	if errors.Is(err, runner.ErrOptions) {
-		return cmdline.UsageError{Err: err}
-	}
-	return errors.Join(err, r.err)
+	_, err = fmt.Fprintln(a.stdout, "The profiles are in", run)
+	return errors.Join(err, profiling.Publish(run))
 }
 
-// profileScenarios records the relay under the selected scenarios of "sluicebench list".
-func (a *app) profileScenarios(ctx context.Context, cmd *cli.Command) error {
-	o := a.commonOptions(cmd)
-	o.Rounds = 1
-	o.ProfileDir, o.ProfileLength = cmd.String(flagOut), cmd.Duration(flagLength)
-	b, err := scenario.Benchmark(scenario.Selection{Only: cmd.StringSlice(flagOnly)}, &o)
-	if err == nil {
-		_, err = runner.Run(ctx, b, o)
+// record runs a load's benchmark with the common flags of cmd, and moves the relay's profiles into run.
+func (a *app) record(ctx context.Context, cmd *cli.Command, l profiled, run string) error {
+	out, err := os.MkdirTemp(run, "recording")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(out)
+	args := append(strings.Fields("sluicebench "+l.args), "--rounds=1", "--"+flagProfile, "--"+flagOut+"="+out)
+	for _, f := range commonFlags() {
+		name := f.Names()[0]
+		switch {
+		case name == flagOut || !cmd.IsSet(name):
+		case name == flagEnv:
+			for _, pair := range cmd.StringSlice(name) {
+				args = append(args, "--"+name+"="+pair)
+			}
+		default:
+			args = append(args, fmt.Sprint("--", name, "=", cmd.Value(name)))
+		}
+	}
+	quiet := app{stdout: io.Discard, stderr: a.stderr}
+	if err := quiet.command().Run(withoutParent{ctx}, args); err != nil {
+		return err
+	}
+	files, err := os.ReadDir(out)
+	for _, file := range files {
+		load, kind, _ := strings.Cut(file.Name(), ".")
+		if l.renames {
+			load = l.name
+		}
+		if strings.HasSuffix(kind, ".pprof") { // the client's profile names no kind
+			err = errors.Join(err, os.Rename(filepath.Join(out, file.Name()), filepath.Join(run, load+"."+kind)))
+		}
 	}
 	return err
 }
 
-// profileReturn records the relay while its readers connect, and while they come back.
-func (a *app) profileReturn(ctx context.Context, cmd *cli.Command) error {
-	common := a.commonOptions(cmd)
-	common.Rounds, common.ProfileDir = 1, cmd.String(flagOut)
-	o := fleetload.StandardReturn
-	o.Servers, o.Cases = []string{"sluice"}, []string{"away"}
-	b, err := o.Benchmark(&common)
-	if err == nil {
-		_, err = runner.Run(ctx, b, common)
-	}
-	return err
-}
+// withoutParent hides a context's values. Package cli keeps the running command there, and would
+// take another that is run with the same context for its subcommand.
+type withoutParent struct{ context.Context }
 
-// fleetLoad returns the name of the load that profiles a part of "sluicebench fleet".
-func fleetLoad(part string) string { return "fleet" + strings.TrimPrefix(part, report.TargetSluice) }
-
-// fleetParts returns the parts of "sluicebench fleet" whose loads match a pattern.
-func fleetParts(patterns []string) []string {
-	parts := []string{
-		"sluice-plain", "sluice-tls", "sluice-delay-plain", "sluice-delay-tls",
-		"sluice-deployed", "sluice-delay-deployed", "sluice-sse-deployed", "sluice-streams", "sluice-delay-streams",
-	}
-	return slices.DeleteFunc(parts, func(part string) bool { return !isSelected(fleetLoad(part), patterns) })
-}
+func (withoutParent) Value(any) any { return nil }
 
 func isSelected(load string, patterns []string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
@@ -150,49 +167,54 @@ func isSelected(load string, patterns []string) bool {
 	})
 }
 
-// recorder fetches profiles while a load runs.
-type recorder struct {
-	dir    string
-	length time.Duration
+const profileDiffHelp = `Subtracts the profiles of one run of "sluicebench profile" from those of another, with
+pprof's -diff_base. Prints the functions that have changed most: a positive time is
+one that the new run spends more. Without arguments, it compares the last two runs. It
+adds up the loads that both have. Needs Go.
 
-	mu  sync.Mutex
-	err error // guarded by mu
-}
+   sluicebench profile-diff --only latency --http localhost:0`
 
-// record fetches the profiles of one load.
-func (r *recorder) record(load, admin string) {
-	seconds := fmt.Sprint("?seconds=", int(r.length.Seconds()))
-	var all sync.WaitGroup
-	for name, page := range map[string]string{
-		"cpu": "profile" + seconds, "mutex": "mutex" + seconds, "block": "block" + seconds,
-	} {
-		all.Go(func() { r.fetch(load, name, admin, page) })
+func (a *app) profileDiffCommand() *cli.Command {
+	return &cli.Command{
+		Name: "profile-diff", Usage: "show what changed between two runs of profile", Description: profileDiffHelp, ArgsUsage: "[OLD NEW]",
+		Flags: []cli.Flag{
+			profilesFlag(),
+			&cli.StringSliceFlag{Name: flagOnly, Value: []string{"*"}, Usage: "compare only loads that match `PATTERN`; may be repeated"},
+			&cli.StringFlag{Name: "kind", Value: "cpu", Usage: "`KIND` of profile: cpu, heap, mutex or block"},
+			&cli.StringFlag{Name: "http", Usage: "then serve the difference at `HOST:PORT` and open a browser, until Ctrl-C"},
+		},
+		Action: a.runProfileDiff,
 	}
-	all.Wait()
-	r.fetch(load, "heap", admin, "heap")
 }
 
-// fetch writes one profile into its file.
-func (r *recorder) fetch(load, name, admin, page string) {
-	err := func() (err error) {
-		c := http.Client{Timeout: r.length + time.Minute}
-		resp, err := c.Get("http://" + admin + "/debug/pprof/" + page)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = resp.Body.Close() }()
-		if resp.StatusCode != http.StatusOK {
-			return fmt.Errorf("profile %s: %s", page, resp.Status)
-		}
-		f, err := os.Create(filepath.Join(r.dir, load+"."+name+".pprof"))
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, f.Close()) }()
-		_, err = io.Copy(f, resp.Body)
+func (a *app) runProfileDiff(ctx context.Context, cmd *cli.Command) (err error) {
+	old, now := cmd.Args().Get(0), cmd.Args().Get(1)
+	if cmd.Args().Present() {
+		_, err = arguments(cmd, 2)
+	} else {
+		old, now, err = profiling.LastTwo(cmd.String(flagOut))
+	}
+	if err != nil {
 		return err
-	}()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.err = errors.Join(r.err, err)
+	}
+	args, loads, err := profiling.DiffArguments(old, now, cmd.String("kind"), func(load string) bool { return isSelected(load, cmd.StringSlice(flagOnly)) })
+	if err != nil {
+		return err
+	}
+	ctx, release := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
+	defer release()
+	pprof := func(own ...string) error {
+		c := exec.CommandContext(ctx, "go", slices.Concat([]string{"tool", "pprof"}, own, args)...)
+		c.Stdout, c.Stderr = a.stdout, a.stderr
+		c.Cancel = func() error { return c.Process.Signal(os.Interrupt) } // go passes it on to pprof
+		if err := c.Run(); ctx.Err() == nil {
+			return err
+		}
+		return nil
+	}
+	_, _ = fmt.Fprintf(a.stdout, "old: %s\nnew: %s\nloads: %s\n\n", old, now, strings.Join(loads, ", "))
+	if err := pprof("-top", "-nodecount=25"); err != nil || cmd.String("http") == "" {
+		return err
+	}
+	return pprof("-http=" + cmd.String("http"))
 }

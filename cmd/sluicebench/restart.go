@@ -17,8 +17,6 @@ ingested event, and of a start after a stop and after a kill. It then compares t
 at both sizes, looks up sessions in the large log, and says how much space a team needs.
 Set TMPDIR to choose the disk. The report is written to restart.md in the --out directory.`
 
-func (a *app) restartCommand() *cli.Command { return a.benchmarkCommand(restartEntry()) }
-
 func restartEntry() entry {
 	return entry{
 		name: "restart", usage: "measure starting on a full history", help: restartHelp,

@@ -27,8 +27,6 @@ missing ones are skipped. The first two cases run by default.
    sluicebench return --only sluice --cases restart --env SLUICE_DRAIN=10s
    sluicebench return --only sluice --rounds 1 --profile`
 
-func (a *app) returnCommand() *cli.Command { return a.benchmarkCommand(returnEntry()) }
-
 func returnEntry() entry {
 	standard := fleetload.StandardReturn
 	flags := []cli.Flag{

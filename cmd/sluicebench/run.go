@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/bench/fleetload"
 	"github.com/sluice-relay/sluice/bench/results"
 	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/bench/scenario"
@@ -22,7 +23,7 @@ const (
 )
 
 // upgrades read the files of results that version 1.3 wrote. Immutable.
-var upgrades = []results.Upgrade{scenario.ReadReleased}
+var upgrades = []results.Upgrade{scenario.ReadReleased, fleetload.Upgrade}
 
 const runHelp = `Runs each scenario against the relay and its rivals, using the same client. Each
 server runs in a separate process. Writes results.json, report.md and plots to the
@@ -33,8 +34,6 @@ server runs in a separate process. Writes results.json, report.md and plots to t
 
 The exit code is 1 if the relay lost, repeated or reordered an event, or if a load
 failed.`
-
-func (a *app) runCommand() *cli.Command { return a.benchmarkCommand(runSuiteEntry()) }
 
 func runSuiteEntry() entry {
 	return entry{

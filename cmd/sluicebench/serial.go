@@ -13,8 +13,6 @@ limits a node with many cores. Then saturates a relay that has a history, and co
 the events that it stores.
 Needs Go to read the profiles. The report is written to serial.md in the --out directory.`
 
-func (a *app) serialCommand() *cli.Command { return a.benchmarkCommand(serialEntry()) }
-
 func serialEntry() entry {
 	return entry{
 		name: "serial", usage: "measure the steps that only one core can do", help: serialHelp,

@@ -11,8 +11,6 @@ const adminHelp = `Measures the CPU use of a relay with 19,000 consumers: with t
 listener off, with nobody watching the operator's page, and with one viewer. The
 report is written to admin.md in the --out directory.`
 
-func (a *app) adminCommand() *cli.Command { return a.benchmarkCommand(adminEntry()) }
-
 func adminEntry() entry {
 	return entry{
 		name: "admin", usage: "measure the cost of the operator's page", help: adminHelp,
@@ -26,8 +24,6 @@ const loopsHelp = `Compares the CPU time of an event with 2 loops and with many:
 each follow their own session, for fan-out to all, and for ingest alone. The
 report is written to loops.md in the --out directory.`
 
-func (a *app) loopsCommand() *cli.Command { return a.benchmarkCommand(loopsEntry()) }
-
 func loopsEntry() entry {
 	return entry{
 		name: "loops", usage: "measure how cost grows with the number of loops", help: loopsHelp,
@@ -35,10 +31,6 @@ func loopsEntry() entry {
 			return sizes(o, scenario.StandardLoopCost, scenario.QuickLoopCost).Benchmark(), nil
 		},
 	}
-}
-
-func peersFlag() cli.Flag {
-	return &cli.StringFlag{Name: flagPeers, Value: "bin/peers", Usage: "`DIR` with the peers and their settings"}
 }
 
 const peersHelp = `Sends one stream of events to identical WebSocket consumers. The report is written
@@ -51,8 +43,6 @@ Targets: sluice, sluice-1 (with one loop), bun, centrifugo, nats
 targets base and base-1. To compare two builds with Bun:
 
    sluicebench peers --base old/sluice --targets sluice-1,base-1,bun --only 1k-at-1000`
-
-func (a *app) peersCommand() *cli.Command { return a.benchmarkCommand(peersEntry()) }
 
 func peersEntry() entry {
 	return entry{
@@ -70,8 +60,6 @@ const tlsHelp = `Compares the cost of 2,000 WebSocket consumers on the relay wit
 behind nginx, and on Bun with TLS. "make peers" installs Bun; a missing Bun or nginx
 is skipped. Then measures a new client beside 5,000 hanging handshakes, and latency
 while 10,000 consumers reconnect. The report is written to tls.md in the --out directory.`
-
-func (a *app) tlsCommand() *cli.Command { return a.benchmarkCommand(tlsEntry()) }
 
 func tlsEntry() entry {
 	return entry{

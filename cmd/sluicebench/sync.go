@@ -24,8 +24,6 @@ decryption, and a device's first sync of 100,000 rows. Also measures AEP latency
 under sync load. The relay is built into this program and runs in a separate
 process. The report is written to sync.md in the --out directory.`
 
-func (a *app) syncCommand() *cli.Command { return a.benchmarkCommand(syncEntry()) }
-
 func syncEntry() entry {
 	return entry{
 		name: "sync", usage: "measure the encrypted sync relay", help: syncHelp,

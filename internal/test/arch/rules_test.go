@@ -80,7 +80,6 @@ var homes = func() map[string]home {
 		gnet:                                    {code: []string{"engine/netloop"}},
 		"golang.org/x/sys":                      {code: []string{"engine/netloop", "bench/load", "bench/server", "bench/nodeload", "internal/lib/platform"}},
 		"github.com/cespare/xxhash/v2":          {code: expand("internal/aep/{history,summary,hub,usage}")},
-		"gonum.org/v1/plot":                     {code: []string{"bench/report"}},
 		"github.com/valyala/fasthttp":           {code: []string{"codec/http1"}},
 		"github.com/gobwas/ws":                  {code: []string{"codec/wsframe"}, tests: []string{"internal", "engine/serve"}},
 		"github.com/klauspost/compress":         {code: []string{"codec/deflate", "internal/aep/history", "internal/aep/history/cluster"}},
