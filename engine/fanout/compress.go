@@ -64,8 +64,8 @@ func (c *Coding) pays(members int) bool { return c != nil && members >= c.MinMem
 // chooseCompression decides how the group's sealed batch (the one about to be written) is
 // encoded. A group may be too small to justify compressing a batch of its own, but can still
 // compress each event separately and share the result with equal groups on other loops.
-// Connections are spread evenly over the loops, so the size of those groups is estimated from
-// this one. The estimate leaves out one member, because even a subscription that nobody else
+// Connections are spread evenly over the loops in use, so the size of those groups is estimated
+// from this one. The estimate leaves out one member, because even a subscription that nobody else
 // has gives a group of one.
 func (g *Group) chooseCompression(otherLoops int) {
 	members := len(g.members) - g.holes

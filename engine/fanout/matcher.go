@@ -34,9 +34,10 @@ type matcher struct {
 	key        []byte // scratch
 
 	// Atomic.
-	active  atomic.Bool   // the loop has subscriptions, so an append must wake it
-	reached atomic.Uint64 // copy of cursor for other goroutines
-	passed  atomic.Int64  // total size of the entries before the cursor
+	active     atomic.Bool   // the loop has subscriptions, so an append must wake it
+	activeSets *atomic.Int32 // how many of the Waker's sets are active; nil without a Waker
+	reached    atomic.Uint64 // copy of cursor for other goroutines
+	passed     atomic.Int64  // total size of the entries before the cursor
 }
 
 func (mt *matcher) init(lp *loop.Loop, log *stream.Log) {
@@ -63,7 +64,9 @@ func (mt *matcher) skipToEnd() {
 
 // deactivate stops following the log.
 func (mt *matcher) deactivate() {
-	mt.active.Store(false)
+	if mt.active.Swap(false) && mt.activeSets != nil {
+		mt.activeSets.Add(-1)
+	}
 	mt.reached.Store(^uint64(0))
 }
 
@@ -113,6 +116,9 @@ func (mt *matcher) activate() stream.Pos {
 		return mt.log.Next()
 	}
 	mt.active.Store(true)
+	if mt.activeSets != nil {
+		mt.activeSets.Add(1)
+	}
 	next := mt.log.Next()
 	mt.passed.Store(mt.log.TotalBytes())
 	mt.setCursor(next)
@@ -122,6 +128,14 @@ func (mt *matcher) activate() stream.Pos {
 func (mt *matcher) setCursor(p stream.Pos) {
 	mt.cursor = p
 	mt.reached.Store(uint64(p))
+}
+
+// otherActiveSets returns how many other loops of the same Waker have subscribers.
+func (mt *matcher) otherActiveSets() int {
+	if mt.activeSets == nil {
+		return 0
+	}
+	return max(int(mt.activeSets.Load())-1, 0)
 }
 
 // hasUnmatched reports whether the log has entries to match.

@@ -85,7 +85,6 @@ type Set struct {
 	log    *stream.Log
 	limits Limits
 	lp     *loop.Loop
-	others int // how many other sets share the Waker
 
 	// Owned by the loop, except for the fields that a part marks as atomic.
 	matcher    matcher       // which groups get an entry

@@ -260,7 +260,7 @@ func (s *Set) seal(p *unsentBatch) {
 		s.scheduler.openRemainder(p, remainder)
 	}
 	b.size = sizeOf(b.recs)
-	g.chooseCompression(s.others)
+	g.chooseCompression(s.matcher.otherActiveSets())
 	g.build(b)
 }
 
@@ -409,7 +409,7 @@ const (
 // pass would follow at once, it makes non-urgent batches pause for as long as this one took, so
 // that they collect more events. Otherwise busy loops would fill all cores with writes of a few
 // events each. The pause applies only if the pass wrote to a group that allows no delay, and
-// only if there are several loops: each then has shorter passes than a single loop would, so
+// only if several loops have subscribers: each then has shorter passes than a single loop would, so
 // latency is still no worse than with one.
 //
 // A pause for a single loop was rejected: it saves a third of the CPU time, but adds 60 % to
@@ -417,7 +417,7 @@ const (
 func (s *Set) endPass() {
 	now := s.lp.Now()
 	took := now.Sub(s.turn.pass.began)
-	mayPause := took >= minPause && s.turn.pass.eager && s.others > 0
+	mayPause := took >= minPause && s.turn.pass.eager && s.matcher.otherActiveSets() > 0
 	if mayPause && (s.scheduler.hasRoutineDue() || s.matcher.hasUnmatched()) {
 		s.scheduler.pauseUntil(now.Add(min(took, maxPause)))
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/simloop"
 )
 
-// R1003: only one of several loops rests, after a long pass for consumers without a
+// R1003: only one of several loops with subscribers rests, after a long pass for consumers without a
 // delay, and if it has more to write.
 func TestWhoRests(t *testing.T) {
 	const (
@@ -19,21 +19,23 @@ func TestWhoRests(t *testing.T) {
 	)
 	f := func(name string, loops, delay int, steps, want string) {
 		t.Run(name, func(t *testing.T) {
-			script(t, simloop.NewDriver(), fmt.Sprintf(`loops %d
+			script(t, simloop.NewDriver(), fmt.Sprintf(`loops 2
 				limits look=1
 				log entries=64
 				socket c1..c41
+				socket c42 loop=%d
+				subscribe c42 filter=session:s3 noack
 				subscribe c1..c40 filter=session:s1 delay=%d noack
 				subscribe c41 filter=session:s2 noack
 				drain
 				%s
-				expect %s`, loops, delay, steps, want))
+				expect %s`, loops-1, delay, steps, want))
 		})
 	}
 	const one, both = "c1 [s1 0:1]", "c1 [s1 0:1] [s1 0:2]"
 	f("busy", 2, 0, busy, one)
 	f("for at most 20 ms", 2, 0, busy+"advance 22ms\ndrain", both)
-	f("one loop", 1, 0, busy, both)
+	f("one loop has subscribers", 1, 0, busy, both)
 	f("quiet", 2, 0, first+slowly+second+"drain", both)
 	f("with a delay", 2, 1, busy, both)
 	f("short pass", 2, 0, first+"turn budget=30\n"+second+"turn budget=30 n=9", both)

@@ -25,8 +25,9 @@ type Waker struct{ routers []*router }
 // NewWaker returns the waker of sets, which share one log. Call it once, before
 // they have subscriptions.
 func NewWaker(sets []*Set) *Waker {
+	activeSets := new(atomic.Int32)
 	for _, s := range sets {
-		s.others = len(sets) - 1
+		s.matcher.activeSets = activeSets
 	}
 	w := new(Waker)
 	for some := range slices.Chunk(slices.Clone(sets), routerSets) {

@@ -133,13 +133,17 @@ func (s *Server) admit(nc net.Conn, d *listenerGroup) {
 }
 
 // chooseLoop picks the loop with the fewest connections and increments its
-// count.
+// count. It passes over a spare loop (Config.SpareFrom) while another has room.
 func (s *Server) chooseLoop() *reactor {
 	s.place.Lock()
 	defer s.place.Unlock()
 	best := s.reactors[0]
 	least := best.conns.Load()
+	last := s.reactors[len(s.reactors)-1]
 	for _, r := range s.reactors[1:] {
+		if r == last && int64(least) < int64(s.cfg.SpareFrom) {
+			break
+		}
 		if n := r.conns.Load(); n < least {
 			best, least = r, n
 		}

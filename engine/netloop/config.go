@@ -55,6 +55,10 @@ type Config struct {
 	// Loops is the number of event loops, 0 for one per usable CPU.
 	Loops int
 
+	// SpareFrom, if positive, makes the last of several loops a spare: it gets new
+	// connections only while every other loop has at least that many.
+	SpareFrom int
+
 	// MaxConns caps the connections, 0 for the descriptor limit less Reserve.
 	MaxConns int
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -226,6 +227,20 @@ func TestEvenPlacement(t *testing.T) {
 	}
 	if s.Conns() != n {
 		t.Errorf("Conns = %d, want %d", s.Conns(), n)
+	}
+}
+
+// Covers R1902.
+func TestASpareLoopWaitsUntilTheOthersAreFull(t *testing.T) {
+	peers := make(chan *peer, 1)
+	s := serve(t, Config{Loops: 3, SpareFrom: 2}, with(peers, nil))
+	var got []int
+	for range 9 {
+		s.dial(t)
+		got = append(got, recv(t, "connection", peers).l.ID)
+	}
+	if want := []int{0, 1, 0, 1, 2, 2, 0, 1, 2}; !slices.Equal(got, want) {
+		t.Errorf("the connections went to the loops %v, want %v", got, want)
 	}
 }
 

@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -35,15 +34,26 @@ func raiseMaxProcs() {
 	}
 }
 
-// defaultLoops leaves a core to a history's writer and follower (R1902). On two cores a second
-// loop would compete with them, and build every batch again.
-func defaultLoops(cfg config.Config, cores int) int {
+// spareFrom is how many connections each other loop must have before the loop on a history's core
+// gets any. One event takes a loop about 20 ms to write to that many.
+const spareFrom = 2000
+
+// chooseLoops returns the number of loops, and netloop's SpareFrom (R1902).
+//
+// A history's writer and follower need a core, so with a history the last loop is a spare. With
+// few connections it would only compete with them: on two cores, 1,500 connections under streams
+// took up to a quarter more CPU time with two loops. With many, an event's latency is the time to
+// write it to all, and a second loop took a third or more off that.
+func chooseLoops(cfg config.Config, cores int) (loops, spare int) {
+	if cfg.Loops > 0 {
+		return cfg.Loops, 0
+	}
 	for _, m := range cfg.Modules {
 		if c, ok := m.(surface.Committer); ok && cfg.Serves(m.Name()) && c.Commits() {
-			cores--
+			spare = spareFrom
 		}
 	}
-	return min(max(cores, 1), config.MaxLoops)
+	return min(max(cores, 1), config.MaxLoops), spare
 }
 
 // makeLoops makes the loops and their workers.
@@ -52,7 +62,7 @@ func (r *Relay) makeLoops() error {
 	if err != nil {
 		return err
 	}
-	loops := cmp.Or(r.cfg.Loops, defaultLoops(r.cfg, cores))
+	loops, spare := chooseLoops(r.cfg, cores)
 	groups, err := r.makeListenerGroups(loops, proxies)
 	if err != nil {
 		return err
@@ -60,6 +70,7 @@ func (r *Relay) makeLoops() error {
 	r.server, err = netloop.New(netloop.Config{
 		Doors:           groups,
 		Loops:           loops,
+		SpareFrom:       spare,
 		MaxConns:        r.cfg.MaxConns,
 		SendBufferBytes: r.cfg.SendBufferBytes,
 		TuneWindows:     !r.cfg.OwnSendBuffer,

@@ -36,17 +36,17 @@ func TestStoresDoNotChangeTheNumberOfLoops(t *testing.T) {
 }
 
 // Covers R1902.
-func TestAHistoryTakesOneLoopsCore(t *testing.T) {
+func TestAHistoryMakesOneLoopASpare(t *testing.T) {
 	for _, c := range []struct {
-		history     string
-		cores, want int
-	}{{"", 2, 2}, {"1GiB", 1, 1}, {"1GiB", 2, 1}, {"1GiB", 8, 7}} {
-		cfg, err := config.FromMap(map[string]string{"SLUICE_HISTORY": c.history})
+		history, set        string
+		cores, loops, spare int
+	}{{"", "0", 2, 2, 0}, {"1GiB", "0", 2, 2, spareFrom}, {"1GiB", "0", 8, 8, spareFrom}, {"1GiB", "3", 2, 3, 0}} {
+		cfg, err := config.FromMap(map[string]string{"SLUICE_HISTORY": c.history, "SLUICE_LOOPS": c.set})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := defaultLoops(cfg, c.cores); got != c.want {
-			t.Errorf("%+v: %d loops", c, got)
+		if loops, spare := chooseLoops(cfg, c.cores); loops != c.loops || spare != c.spare {
+			t.Errorf("%+v: %d loops, a spare from %d", c, loops, spare)
 		}
 	}
 }
