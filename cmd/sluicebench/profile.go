@@ -100,6 +100,11 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 	if len(loads) == 0 {
 		return cmdline.UsageError{Err: errors.New("nothing to run: see sluicebench profile --help for the loads")}
 	}
+	if cmd.IsSet(flagLink) && a.isolate != nil {
+		if err := a.isolate(); err != nil {
+			return err
+		}
+	}
 	program, err := exec.LookPath(relay)
 	if err != nil {
 		return err
