@@ -37,3 +37,6 @@ func (m *Module) DataFiles() []string {
 
 // Commits implements surface.Committer.
 func (m *Module) Commits() bool { return m.History.Enabled() && !m.Cluster.Enabled() }
+
+// Delays implements surface.Committer.
+func (m *Module) Delays() bool { return m.Delay > 0 }

@@ -40,16 +40,22 @@ const spareFrom = 2000
 
 // chooseLoops returns the number of loops, and netloop's SpareFrom (R1902).
 //
-// A history's writer and follower need a core, so with a history the last loop is a spare. With
-// few connections it would only compete with them: on two cores, 1,500 connections under streams
-// took up to a quarter more CPU time with two loops. With many, an event's latency is the time to
-// write it to all, and a second loop took a third or more off that.
+// A history's writer and follower need a core, and a loop on that core competes with them: on two
+// cores, a second loop took a tenth more CPU time under teams, and up to a quarter under streams.
+// But an event's latency is the time to write it to all its subscribers, and with 19,000 a second
+// loop took a third or more off that. So a relay with a default delay, whose operator prefers CPU
+// time to latency, leaves that core alone. One without has a spare loop there, for a large audience.
 func chooseLoops(cfg config.Config, cores int) (loops, spare int) {
 	if cfg.Loops > 0 {
 		return cfg.Loops, 0
 	}
 	for _, m := range cfg.Modules {
-		if c, ok := m.(surface.Committer); ok && cfg.Serves(m.Name()) && c.Commits() {
+		c, ok := m.(surface.Committer)
+		switch {
+		case !ok || !cfg.Serves(m.Name()) || !c.Commits():
+		case c.Delays():
+			cores--
+		default:
 			spare = spareFrom
 		}
 	}

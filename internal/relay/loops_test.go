@@ -36,12 +36,20 @@ func TestStoresDoNotChangeTheNumberOfLoops(t *testing.T) {
 }
 
 // Covers R1902.
-func TestAHistoryMakesOneLoopASpare(t *testing.T) {
+func TestAHistoryTakesOneLoopsCoreOrMakesItASpare(t *testing.T) {
 	for _, c := range []struct {
-		history, set        string
+		history, delay, set string
 		cores, loops, spare int
-	}{{"", "0", 2, 2, 0}, {"1GiB", "0", 2, 2, spareFrom}, {"1GiB", "0", 8, 8, spareFrom}, {"1GiB", "3", 2, 3, 0}} {
-		cfg, err := config.FromMap(map[string]string{"SLUICE_HISTORY": c.history, "SLUICE_LOOPS": c.set})
+	}{
+		{"", "", "", 2, 2, 0},
+		{"", "250ms", "", 2, 2, 0},
+		{"1GiB", "", "", 2, 2, spareFrom},
+		{"1GiB", "", "3", 2, 3, 0},
+		{"1GiB", "250ms", "", 1, 1, 0},
+		{"1GiB", "250ms", "", 2, 1, 0},
+		{"1GiB", "250ms", "", 8, 7, 0},
+	} {
+		cfg, err := config.FromMap(map[string]string{"SLUICE_HISTORY": c.history, "SLUICE_DELAY": c.delay, "SLUICE_LOOPS": c.set})
 		if err != nil {
 			t.Fatal(err)
 		}

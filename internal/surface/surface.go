@@ -55,6 +55,8 @@ type Storer interface {
 type Committer interface {
 	// Commits reports whether its settings make it do so.
 	Commits() bool
+	// Delays reports whether its subscribers wait for routine events by default, to save CPU time.
+	Delays() bool
 }
 
 // Abandoner is a Module whose settings may leave an earlier run's file unused.
