@@ -74,7 +74,7 @@ type surface struct {
 	name    string
 	request []byte
 	hello   string // a client's first message
-	emitter string // a publisher's first message, if different
+	emitter string // a publisher's first message
 	opened  string // text expected in the reply
 	// subscribe builds a request for one key's events, or for all events if own is
 	// false. subscribed is the text expected in the reply.

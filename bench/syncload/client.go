@@ -50,8 +50,8 @@ func (d *device) send(method, path string, body []byte) error {
 
 var errStatus = errors.New("syncload: unexpected answer")
 
-// receive reads an answer with one of the statuses and returns its body in buf.
-func (d *device) receive(buf []byte, want ...int) ([]byte, error) {
+// receive reads an answer, which must be 200, and returns its body in buf.
+func (d *device) receive(buf []byte) ([]byte, error) {
 	if err := d.conn.SetReadDeadline(time.Now().Add(answerTime)); err != nil {
 		return buf, err
 	}
@@ -60,23 +60,19 @@ func (d *device) receive(buf []byte, want ...int) ([]byte, error) {
 		return buf, err
 	}
 	b := bytes.NewBuffer(buf[:0])
-	if _, err := io.Copy(b, res.Body); err != nil {
-		return b.Bytes(), err
+	_, err = io.Copy(b, res.Body)
+	if err == nil && res.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%w: %d %.200s", errStatus, res.StatusCode, b)
 	}
-	for _, status := range want {
-		if res.StatusCode == status {
-			return b.Bytes(), nil
-		}
-	}
-	return b.Bytes(), fmt.Errorf("%w: %d %.200s", errStatus, res.StatusCode, b)
+	return b.Bytes(), err
 }
 
-// do sends a request and reads its answer, which must be 200.
+// do sends a request and reads its answer.
 func (d *device) do(method, path string, body, buf []byte) ([]byte, error) {
 	if err := d.send(method, path, body); err != nil {
 		return buf, err
 	}
-	return d.receive(buf, http.StatusOK)
+	return d.receive(buf)
 }
 
 // pushBody appends the body of a push of count events of about size bytes, with

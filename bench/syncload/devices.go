@@ -1,6 +1,7 @@
 package syncload
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -71,20 +72,13 @@ func (o owner) sealed(first, count int) ([][]byte, error) {
 // fill pushes sealed events for the owner.
 func (o owner) fill(ctx context.Context, addr string, events int) error {
 	return single(ctx, addr, o.identity.RelayAuth, func(d *device) error {
-		var body, buf []byte
 		for n := 0; n < events; n += 1000 {
 			list, err := o.sealed(n, min(1000, events-n))
 			if err != nil {
 				return err
 			}
-			body = append(body[:0], `{"ownerId":"`+o.identity.OwnerID+`","events":[`...)
-			for i, e := range list {
-				if i > 0 {
-					body = append(body, ',')
-				}
-				body = append(body, e...)
-			}
-			if buf, err = d.do("POST", "/v1/events", append(body, `]}`...), buf); err != nil {
+			body := fmt.Appendf(nil, `{"ownerId":%q,"events":[%s]}`, o.identity.OwnerID, bytes.Join(list, []byte(",")))
+			if _, err := d.do("POST", "/v1/events", body, nil); err != nil {
 				return err
 			}
 		}

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -251,7 +250,7 @@ func wakeAll(ctx context.Context, addr, prefix string, open []*device) (h load.H
 	var pushed [owners]atomic.Int64
 	for i, d := range open {
 		group.Go(func() {
-			_, errs[i] = d.receive(nil, http.StatusOK)
+			_, errs[i] = d.receive(nil)
 			took[i] = time.Duration(time.Now().UnixNano() - pushed[i%owners].Load())
 		})
 	}
