@@ -29,23 +29,11 @@ func CPUTime(pid int) (time.Duration, error) {
 // RSSBytes returns the resident memory of a process (VmRSS of proc(5)). Any
 // goroutine.
 func RSSBytes(pid int) (int64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, fmt.Errorf("load: %w", err)
+	kB := counterIn(fmt.Sprintf("/proc/%d/status", pid), "\nVmRSS:")
+	if kB == 0 {
+		return 0, fmt.Errorf("load: no VmRSS of process %d", pid)
 	}
-	for line := range bytes.Lines(text) {
-		value, found := bytes.CutPrefix(line, []byte("VmRSS:"))
-		if !found {
-			continue
-		}
-		number, isKB := bytes.CutSuffix(bytes.TrimSpace(value), []byte(" kB"))
-		kB, err := strconv.ParseInt(string(number), 10, 64)
-		if err != nil || !isKB {
-			break
-		}
-		return kB << 10, nil
-	}
-	return 0, fmt.Errorf("load: no VmRSS of process %d", pid)
+	return kB << 10, nil
 }
 
 // Activity is what the threads of a process have done since it began.

@@ -40,7 +40,6 @@ type IngestLoad struct {
 type IngestOutcome struct {
 	Requests  int64         // answered requests
 	Failed    int64         // answers with a status other than 2xx
-	Bytes     int64         // written
 	Wall      time.Duration // first request written to last answer
 	Latency   *Histogram    // each request, from its first byte written
 	ClientCPU time.Duration
@@ -49,13 +48,12 @@ type IngestOutcome struct {
 // poster is one connection of Ingest.
 type poster struct {
 	link
-	ready    bool // connected
-	busy     bool // a request is in progress
-	measured bool // the request is past the warm-up
-	out      []byte
-	sent     int
-	in       []byte
-	begun    int64
+	ready bool // connected
+	busy  bool // a request is in progress
+	out   []byte
+	sent  int
+	in    []byte
+	begun int64
 }
 
 // ingest is the state of an Ingest call, owned by one thread.
@@ -221,13 +219,9 @@ func (g *ingest) send(p *poster) error {
 		}
 		p.out, p.sent = g.load.Body(p.out[:0], g.next), 0
 		p.busy = true
-		p.measured = g.measuring
 		p.begun = now()
 		g.next++
 		g.underway++
-		if g.measuring {
-			g.out.Bytes += int64(len(p.out))
-		}
 	}
 	for p.sent < len(p.out) {
 		n, e := p.send(p.out[p.sent:])
@@ -261,7 +255,7 @@ func (g *ingest) answered(p *poster) error {
 			g.failure = string(excerpt(p.in))
 		}
 	}
-	if p.measured {
+	if g.measuring {
 		g.out.Requests++
 		g.out.Latency.record(now() - p.begun)
 	}

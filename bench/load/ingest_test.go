@@ -65,7 +65,7 @@ func TestIngest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out.Requests != 400 || out.Failed != 50 || out.Latency.Count() != 400 || out.Bytes < 400*40_000 || out.Wall <= 0 || out.ClientCPU <= 0 {
+	if out.Requests != 400 || out.Failed != 50 || out.Latency.Count() != 400 || out.Wall <= 0 || out.ClientCPU <= 0 {
 		t.Errorf("%+v", out)
 	}
 	for n := range seen {

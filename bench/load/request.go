@@ -15,6 +15,16 @@ func Upgrade(path, token string) []byte {
 	return append(request, "\r\n"...)
 }
 
+// AppendPostHead appends the head of a request that posts that many events, one on each line.
+func AppendPostHead(dst []byte, events, bodyBytes int) []byte {
+	kind := "application/x-ndjson"
+	if events == 1 {
+		kind = "application/json"
+	}
+	return fmt.Appendf(dst, "POST /events HTTP/1.1\r\nHost: 127.0.0.1\r\nAEP-Version: 0.1\r\nContent-Type: %s\r\n"+
+		"Content-Length: %d\r\n\r\n", kind, bodyBytes)
+}
+
 // Messages returns a client's WebSocket text messages.
 func Messages(texts ...string) (frames []byte) {
 	for _, text := range texts {

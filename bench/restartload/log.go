@@ -111,12 +111,7 @@ func Post(ctx context.Context, s *server.Server, bodies [][]byte, conns int) (to
 	out, err := load.Ingest(ctx, load.IngestLoad{
 		Addr: s.Addr, Conns: conns, Requests: len(bodies),
 		Body: func(dst []byte, i int) []byte {
-			kind := "application/x-ndjson"
-			if bytes.IndexByte(bodies[i], '\n') == len(bodies[i])-1 {
-				kind = "application/json"
-			}
-			dst = fmt.Appendf(dst, "POST /events HTTP/1.1\r\nHost: 127.0.0.1\r\nAEP-Version: 0.1\r\n"+
-				"Content-Type: %s\r\nContent-Length: %d\r\n\r\n", kind, len(bodies[i]))
+			dst = load.AppendPostHead(dst, bytes.Count(bodies[i], []byte("\n")), len(bodies[i]))
 			return append(dst, bodies[i]...)
 		},
 	})

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/results"
@@ -139,17 +138,12 @@ func (c AdminCost) wait(ctx context.Context, admin, view string) error {
 }
 
 func discardResponse(ctx context.Context, url string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+	defer cancel()
+	body, err := get(ctx, url)
 	if err != nil {
 		return err
 	}
-	response, err := (&http.Client{Timeout: loadTimeout}).Do(request)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(io.Discard, response.Body)
-	if response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("GET %s: %s", url, response.Status)
-	}
-	return errors.Join(err, response.Body.Close())
+	_, err = io.Copy(io.Discard, body)
+	return errors.Join(err, body.Close())
 }

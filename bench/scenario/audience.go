@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"time"
 
 	"github.com/coder/websocket"
@@ -83,16 +82,12 @@ func (a *audience) open(ctx context.Context, t *runner.Trial) (err error) {
 }
 
 func (a *audience) watchStream(ctx context.Context) error {
-	req, err := http.NewRequestWithContext(ctx, "GET", "http://"+a.relay.Addr+"/stream?compress=1&capture=full", nil)
+	body, err := get(ctx, "http://"+a.relay.Addr+"/stream?compress=1&capture=full")
 	if err != nil {
 		return err
 	}
-	res, err := http.DefaultClient.Do(req) // offers and decodes gzip
-	if err != nil {
-		return err
-	}
-	context.AfterFunc(ctx, func() { _ = res.Body.Close() })
-	lines := bufio.NewReader(res.Body)
+	context.AfterFunc(ctx, func() { _ = body.Close() })
+	lines := bufio.NewReader(body)
 	a.witness = func() ([]byte, error) { return lines.ReadBytes('\n') }
 	return nil
 }

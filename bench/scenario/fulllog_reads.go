@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -55,16 +54,12 @@ func (l FullLog) openReads(ctx context.Context, t *runner.Trial) (runner.Play, e
 
 // sessionsInLog reads the whole log, and lists its sessions from the oldest on.
 func sessionsInLog(ctx context.Context, addr string) (names []string, events int, err error) {
-	req, err := http.NewRequestWithContext(ctx, "GET", "http://"+addr+wholeLog, nil)
+	body, err := get(ctx, "http://"+addr+wholeLog)
 	if err != nil {
 		return nil, 0, err
 	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, 0, err
-	}
-	defer func() { _ = res.Body.Close() }()
-	lines, known := bufio.NewScanner(res.Body), map[string]bool{}
+	defer func() { _ = body.Close() }()
+	lines, known := bufio.NewScanner(body), map[string]bool{}
 	for lines.Scan() {
 		text, isData := bytes.CutPrefix(lines.Bytes(), []byte("data: "))
 		if !isData {
@@ -80,7 +75,7 @@ func sessionsInLog(ctx context.Context, addr string) (names []string, events int
 		}
 	}
 	if events == 0 {
-		return nil, 0, fmt.Errorf("GET %s: %s, no events", wholeLog, res.Status)
+		return nil, 0, fmt.Errorf("GET %s: no events", wholeLog)
 	}
 	return names, events, lines.Err()
 }

@@ -142,14 +142,7 @@ func (h HistoryCost) fanOut(batch int) runner.Load {
 		if _, err := restartload.AwaitReady(ctx, t.Server); err != nil {
 			return nil, err
 		}
-		consumers, err := load.New(load.Options{Addr: t.Server.Addr, Timeout: costTimeout})
-		if err != nil {
-			return nil, err
-		}
-		t.Close(func() { consumers.Close() })
-		class := load.Class{Name: "all", Count: h.Consumers, Kind: load.WebSocket}
-		sluiceTarget{}.consumer(&class, ask{kind: class.Kind})
-		_, err = consumers.Connect(ctx, []load.Class{class})
+		consumers, err := connectTo(ctx, t, t.Server, h.Consumers, "")
 		next := load.Load{Publisher: sluiceTarget{}.publisher(events, false), Events: batches * batch, Window: batch, Batch: batch}
 		return func(ctx context.Context) error {
 			return t.Measure(name, func() ([]results.Value, error) {

@@ -2,7 +2,6 @@ package scenario
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/sluice-relay/sluice/bench/load"
 )
@@ -38,19 +37,9 @@ func (s *session) ingest(ctx context.Context, l Load, m *meter) (Result, error) 
 
 // appendRequest appends one POST of the events [first, first+n).
 func (s *template) appendRequest(dst []byte, first, n int) []byte {
-	dst = appendPostHead(dst, n, n*(len(s.text)+1))
+	dst = load.AppendPostHead(dst, n, n*(len(s.text)+1))
 	for i := range n {
 		dst = append(s.appendText(dst, first+i), '\n')
 	}
 	return dst
-}
-
-// appendPostHead appends the head of a POST of n events.
-func appendPostHead(dst []byte, n, bodyBytes int) []byte {
-	kind := "application/x-ndjson"
-	if n == 1 {
-		kind = "application/json"
-	}
-	return fmt.Appendf(dst, "POST /events HTTP/1.1\r\nHost: 127.0.0.1\r\nAEP-Version: 0.1\r\nContent-Type: %s\r\n"+
-		"Content-Length: %d\r\n\r\n", kind, bodyBytes)
 }

@@ -51,7 +51,7 @@ func isRival(name string) bool {
 // sluiceSpec returns the relay, with room for a session for each consumer. --env cannot override
 // the pinned variables.
 func sluiceSpec(pinned ...string) server.Spec {
-	spec := server.Sluice("AEP_MAX_SESSIONS=20000")
+	spec := server.Sluice(manySessions)
 	spec.Pinned = pinned
 	return spec
 }

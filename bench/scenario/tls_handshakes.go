@@ -130,19 +130,6 @@ func (c TLSCost) openReconnects(ctx context.Context, t *runner.Trial) (runner.Pl
 	}, nil
 }
 
-// connectTo returns a client with WebSocket consumers of one session. The trial closes it.
-func connectTo(ctx context.Context, t *runner.Trial, relay *server.Server, count int, session string) (*load.Client, error) {
-	c, err := load.New(load.Options{Addr: relay.Addr, TLS: relay.TLS(), Timeout: connectTimeout})
-	if err != nil {
-		return nil, err
-	}
-	t.Close(c.Close)
-	class := load.Class{Name: session, Count: count}
-	sluiceTarget{}.consumer(&class, ask{session: session})
-	_, err = c.Connect(ctx, []load.Class{class})
-	return c, err
-}
-
 // steadyStream publishes to a client's consumers at steadyRate.
 type steadyStream struct {
 	live      *load.Client
@@ -160,16 +147,11 @@ func (s *steadyStream) p99(ctx context.Context, length time.Duration) (results.V
 		First: s.published, Warmup: 1, Events: 2 + int(length.Seconds()*steadyRate),
 	}
 	s.published += l.Events
-	out, err := s.live.Run(ctx, l)
+	out, err := runChecked(ctx, s.live, l)
 	if err != nil {
 		return results.Value{}, err
 	}
-	if out.ConnsLost > 0 {
-		return results.Value{}, fmt.Errorf("%d consumers were lost", out.ConnsLost)
-	}
-	var res Result
-	res.fill(out)
-	return results.P99.Time(res.Latency.P99), res.check()
+	return results.P99.Time(out.Latency.Quantile(0.99)), nil
 }
 
 // p99Beside is p99 while the others reconnect. It also returns their number.

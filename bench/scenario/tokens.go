@@ -163,12 +163,3 @@ func liveP99(ctx context.Context, addr string, consumers int, window time.Durati
 	}
 	return out.Latency.Quantile(0.99), nil
 }
-
-// runChecked runs a load, and fails on any wrong delivery.
-func runChecked(ctx context.Context, c *load.Client, l load.Load) (load.Outcome, error) {
-	out, err := c.Run(ctx, l)
-	if wrong := out.Lost + out.Repeated + out.Disordered + out.Corrupt; err == nil && wrong+out.ConnsLost > 0 {
-		err = fmt.Errorf("%d deliveries were lost or wrong, and %d consumers were disconnected", wrong, out.ConnsLost)
-	}
-	return out, err
-}
