@@ -28,7 +28,7 @@ func TestPeerComparisonMeasuresEveryLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantRows(t, b, runner.Options{}, fmt.Sprintf(`(?s)(\| base-1 \| -?\d.*){%d}`, len(c.scenarios())))
+	wantRows(t, b, runner.Options{}, fmt.Sprintf(`(?s)(\| \d+k-[\w-]+ \| -?\d.*){%d}`, len(c.scenarios())))
 }
 
 func TestPeerComparisonRefusesUnknownNames(t *testing.T) {
