@@ -40,8 +40,6 @@ const (
 
 	// boardToken lets agents claim their sessions. The relay listens only on loopback.
 	boardToken = "board-benchmark-token"
-
-	viewerHello = `{"type":"hello","versions":["0.1"],"role":"consumer"}`
 )
 
 // The measures of a Board.
@@ -224,7 +222,7 @@ func (b Board) members(a audience, tokens []string) (members []load.Member, witn
 		sluice{}.greet(&m, role{part: followsEverything}, token)
 		if a.rows {
 			text, _ := json.Marshal(filter)
-			m.After = load.Messages(viewerHello, `{"type":"watch","id":"w","filter":`+string(text)+`}`)
+			m.After = load.Messages(consumerHello, `{"type":"watch","id":"w","filter":`+string(text)+`}`)
 			m.Ready = `"` + sessions.SnapshotEnd + `"`
 			m.Categories, m.Packed = 1<<categoryQuestion, true // a row holds its questions whole
 		}

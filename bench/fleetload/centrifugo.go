@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
@@ -69,10 +71,7 @@ func (c command) append(dst []byte, fields ...[]byte) []byte {
 }
 
 // fieldBytes returns the size of a field with its key and length.
-func fieldBytes(length int) int {
-	var varint [binary.MaxVarintLen64]byte
-	return 1 + binary.PutUvarint(varint[:], uint64(length)) + length
-}
+func fieldBytes(length int) int { return 1 + protowire.SizeBytes(length) }
 
 // success returns how a reply without an error begins.
 func (c command) success() string { return string([]byte{idKey, c.id, (c.field+1)<<3 | withLength}) }

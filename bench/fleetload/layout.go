@@ -15,14 +15,14 @@ const natsCore = "nats-core"
 // shownServers are in the order of the report. Bun comes last: nobody would deploy it, but it
 // shows what a server reaches that does nothing else.
 var shownServers = []results.Server{
-	{Name: sluiceDelay, Title: "Sluice", Color: sluiceColor},
+	{Name: sluiceDelay, Title: "Sluice", Color: server.SluiceColor},
 	{Name: sluiceSSE, Title: "Sluice, SSE", Color: sluiceSSEColor},
 	{Name: sluiceGzip, Title: "Sluice, SSE, gzip", Color: sluiceGzipColor},
 	{Name: sluiceNoDelay, Title: "Sluice, no delay", Color: sluiceNoDelayColor},
-	{Name: natsName, Title: "NATS JetStream", Color: natsColor},
-	{Name: natsCore, Title: "NATS", Color: natsColor},
-	{Name: centrifugoName, Title: "Centrifugo", Color: centrifugoColor},
-	{Name: bunDelay, Title: "Bun, as a bound", Color: bunColor},
+	{Name: natsName, Title: "NATS JetStream", Color: server.NATSColor},
+	{Name: natsCore, Title: "NATS", Color: server.NATSColor},
+	{Name: centrifugoName, Title: "Centrifugo", Color: server.CentrifugoColor},
+	{Name: bunDelay, Title: "Bun, as a bound", Color: server.BunColor},
 	{Name: bunDeflate, Title: "Bun, compression", Color: bunDeflateColor},
 	{Name: "bun", Title: "Bun, no delay", Color: server.FloorColor},
 }

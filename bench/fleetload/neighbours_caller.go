@@ -67,26 +67,29 @@ func (c *caller) close() {
 
 // post sends a body. Any status but 2xx is an error.
 func (c *caller) post(ctx context.Context, grant, path string, header http.Header, body []byte) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+c.addr+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	r.Header = header.Clone()
-	return c.do(r, grant, io.Discard)
+	return exchange(ctx, c.http, http.MethodPost, "https://"+c.addr+path, withToken(header, tokenOf(grant)), body, io.Discard)
 }
 
 // get copies an answer to out. Any status but 2xx is an error.
 func (c *caller) get(ctx context.Context, grant, path string, out io.Writer) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.addr+path, nil)
+	return exchange(ctx, c.http, http.MethodGet, "https://"+c.addr+path, withToken(http.Header{}, tokenOf(grant)), nil, out)
+}
+
+// withToken returns a copy of a header that has a bearer token too.
+func withToken(header http.Header, token string) http.Header {
+	header = header.Clone()
+	header.Set("Authorization", "Bearer "+token)
+	return header
+}
+
+// exchange makes a request, and copies the answer to out. Any status but 2xx is an error.
+func exchange(ctx context.Context, c *http.Client, method, url string, header http.Header, body []byte, out io.Writer) error {
+	r, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	return c.do(r, grant, out)
-}
-
-func (c *caller) do(r *http.Request, grant string, out io.Writer) error {
-	r.Header.Set("Authorization", "Bearer "+tokenOf(grant))
-	answer, err := c.http.Do(r)
+	r.Header = header
+	answer, err := c.Do(r)
 	if err != nil {
 		return err
 	}

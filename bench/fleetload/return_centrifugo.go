@@ -150,11 +150,12 @@ func (c *centrifugoRecovery) publish(ctx context.Context, at *server.Server, bat
 	}
 	for _, commands := range requests {
 		body := fmt.Appendf(nil, `{"parallel":%t,"commands":[%s]}`, c.redis, commands[1:])
-		answer, err := postBatch(ctx, c.client, "https://"+at.Addr+"/api/batch", http.Header{"X-Api-Key": {c.secret}}, body)
+		var answer bytes.Buffer
+		err := exchange(ctx, c.client, http.MethodPost, "https://"+at.Addr+"/api/batch", http.Header{"X-Api-Key": {c.secret}}, body, &answer)
 		if err != nil {
 			return err
 		}
-		if _, refusal, found := bytes.Cut(answer, []byte(`"error":`)); found {
+		if _, refusal, found := bytes.Cut(answer.Bytes(), []byte(`"error":`)); found {
 			return fmt.Errorf("refused: %.100q", refusal)
 		}
 	}

@@ -1,11 +1,8 @@
 package fleetload
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
-	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"runtime"
@@ -116,23 +113,4 @@ func clientOf(ctx context.Context, at *server.Server) *http.Client {
 		DisableCompression: true,
 		DialTLSContext:     func(context.Context, string, string) (net.Conn, error) { return dialNode(ctx, at) },
 	}}
-}
-
-// postBatch returns the answer's body, and an error unless the status is 2xx.
-func postBatch(ctx context.Context, c *http.Client, url string, header http.Header, body []byte) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	request.Header = header
-	response, err := c.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = response.Body.Close() }()
-	answer, err := io.ReadAll(response.Body)
-	if response.StatusCode/100 != 2 {
-		return nil, fmt.Errorf("%s: %.200q", response.Status, answer)
-	}
-	return answer, err
 }

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	relayclient "github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -105,7 +103,7 @@ func (l *returnLoad) dueAt(number int) time.Time {
 
 // publish sends what is due until ctx ends. It repeats a batch until the server takes it.
 func (l *returnLoad) publish(ctx context.Context, source *events) {
-	for next := 0; ctx.Err() == nil; sleepFor(ctx, publishEvery) {
+	for next := 0; ctx.Err() == nil; pause(ctx, publishEvery) {
 		var batch []publication
 		for end := min(l.dueBy(time.Now()), next+maxBatch); next < end; next++ {
 			batch = append(batch, l.draw(source, next))
@@ -117,7 +115,7 @@ func (l *returnLoad) publish(ctx context.Context, source *events) {
 				break
 			}
 			l.lastError.Store(new(fmt.Errorf("publishing: %w", err)))
-			sleepFor(ctx, quickRetry)
+			pause(ctx, quickRetry)
 		}
 	}
 }
@@ -139,21 +137,21 @@ func (l *returnLoad) draw(source *events, number int) publication {
 func (l *returnLoad) read(ctx context.Context, i int) {
 	for ctx.Err() == nil {
 		a := l.absence.Load()
-		sleepFor(ctx, max(time.Until(a.until), 0)+rand.N(a.spread+1))
+		pause(ctx, max(time.Until(a.until), 0)+rand.N(a.spread+1))
 		node := i % len(l.at.nodes)
 		if a.moved {
 			node = len(l.at.nodes) - 1
 		}
 		for a.connections.Err() == nil && !l.attempt(a.connections, node, l.readers[i]) {
 			l.retries.Add(1)
-			sleepFor(ctx, readerRetry/2+rand.N(readerRetry))
+			pause(ctx, readerRetry/2+rand.N(readerRetry))
 		}
 	}
 }
 
 // probe keeps a reader of questions connected until ctx ends. It never resumes.
 func (l *returnLoad) probe(ctx context.Context, r *reader) {
-	for ; ctx.Err() == nil; sleepFor(ctx, quickRetry) {
+	for ; ctx.Err() == nil; pause(ctx, quickRetry) {
 		r.position = position{}
 		l.attempt(ctx, len(l.at.nodes)-1, r)
 	}
@@ -184,6 +182,3 @@ func (l *returnLoad) behind(readers []*reader, t time.Time) (count int) {
 	}
 	return count
 }
-
-// sleepFor returns early if ctx ends.
-func sleepFor(ctx context.Context, d time.Duration) { _ = relayclient.Pause(ctx, d) }

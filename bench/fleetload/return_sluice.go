@@ -49,7 +49,7 @@ func (c *cursorRelay) prepare(ctx context.Context, s *server.Server, d *deployme
 func (c *cursorRelay) open(ctx context.Context, _ *Return, at *server.Server) error {
 	token, err := c.sign("agents", "publish", "")
 	c.client = clientOf(ctx, at)
-	c.header = http.Header{"Authorization": {"Bearer " + token}, "Aep-Version": {"0.1"}, "Content-Type": {"application/x-ndjson"}}
+	c.header = withToken(asEvents, token)
 	return err
 }
 
@@ -98,6 +98,5 @@ func (c *cursorRelay) publish(ctx context.Context, at *server.Server, batch []pu
 	for _, p := range batch {
 		body = append(append(body, p.text...), '\n')
 	}
-	_, err := postBatch(ctx, c.client, "https://"+at.Addr+"/events", c.header, body)
-	return err
+	return exchange(ctx, c.client, http.MethodPost, "https://"+at.Addr+"/events", c.header, body, io.Discard)
 }

@@ -104,9 +104,9 @@ func (t *returnTrial) stay(ctx context.Context) error {
 	}
 	l.began = time.Now()
 	l.running.Go(func() { l.publish(ctx, source) })
-	sleepFor(ctx, t.options.Steady/3) // a warm-up
+	pause(ctx, t.options.Steady/3) // a warm-up
 	began, cpu := time.Now(), t.at.cpu()
-	sleepFor(ctx, t.options.Steady)
+	pause(ctx, t.options.Steady)
 	t.staying = (t.at.cpu() - cpu).Seconds() / time.Since(began).Seconds()
 	return t.await(ctx, 0, t.notCurrent)
 }
@@ -178,7 +178,7 @@ func (t *returnTrial) interrupt(ctx context.Context, c string) error {
 	}
 	a.until = a.until.Add(o.Away)
 	t.sendAway(ctx, a)
-	sleepFor(ctx, time.Until(a.until))
+	pause(ctx, time.Until(a.until))
 	return nil
 }
 
@@ -223,7 +223,7 @@ func (t *returnTrial) notCurrent() int {
 // await polls until no reader is behind, for at most spread and the limit.
 func (t *returnTrial) await(ctx context.Context, spread time.Duration, behind func() int) error {
 	began, limit := time.Now(), spread+t.options.Limit
-	for sleepFor(ctx, checkEvery); ctx.Err() == nil; sleepFor(ctx, checkEvery) {
+	for pause(ctx, checkEvery); ctx.Err() == nil; pause(ctx, checkEvery) {
 		count := behind()
 		if count == 0 {
 			return nil

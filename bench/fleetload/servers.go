@@ -40,16 +40,12 @@ const (
 	centrifugoName = "centrifugo"
 )
 
-// The servers' colours.
+// The colours of the servers that only this benchmark has.
 const (
-	sluiceColor        = server.SluiceColor
 	sluiceNoDelayColor = "#8c564b"
 	sluiceSSEColor     = "#db61a2"
 	sluiceGzipColor    = "#a8327a"
-	bunColor           = server.BunColor
 	bunDeflateColor    = "#bf8700"
-	natsColor          = server.NATSColor
-	centrifugoColor    = server.CentrifugoColor
 )
 
 // The contestants in the forms Plain and TLS.
