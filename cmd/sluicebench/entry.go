@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os/exec"
 	"path/filepath"
 	"runtime/debug"
@@ -142,8 +141,7 @@ func (a *app) commonOptions(cmd *cli.Command) runner.Options {
 }
 
 func (a *app) print(run *results.Run, file string) error {
-	_, err := io.WriteString(a.stdout, run.Markdown())
-	_, _ = fmt.Fprintln(a.stderr, "The report is in", file)
+	_, err := fmt.Fprintf(a.stdout, "%s\nThis report is in %s.\n", run.Markdown(), file)
 	return err
 }
 
