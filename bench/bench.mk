@@ -39,7 +39,7 @@ bench-streams: build peers ## measure only the streams, also without a delay (9 
 	$(FLEET) --only streams
 
 .PHONY: bench-variants
-bench-variants: build peers ## both loads of "make bench", and the relay without a delay and over SSE (22 minutes)
+bench-variants: build peers ## both loads of "make bench", and the relay without a delay and over SSE
 	$(FLEET) --only usual,variants
 
 .PHONY: bench-fleet-all
@@ -197,14 +197,14 @@ benchcmp: ## compare benchmarks with those of revision BASE (needs git)
 # A profile records the program's path, so the relay runs from a neutral directory.
 # Only a run of all the usual loads stands for the relay's work, and becomes the input of PGO.
 .PHONY: profile
-profile: build ## record CPU, heap, lock and wait profiles in a new folder; without ONLY, refresh default.pgo
+profile: build ## record CPU, heap, lock and wait profiles in a new folder; a full run refreshes default.pgo
 	@mkdir -p /tmp/sluice-profile && cp bin/sluice /tmp/sluice-profile/
 	bin/sluicebench profile --relay /tmp/sluice-profile/sluice --out profiles/out $(ONLY:%=--only '%') $(BENCH_FLAGS)
 	@rm -r /tmp/sluice-profile
 	$(if $(ONLY)$(BENCH_FLAGS),,$(GO) tool pprof -proto -output cmd/sluice/default.pgo profiles/out/latest/*.cpu.pprof)
 	$(GO) tool pprof -top -nodecount 25 profiles/out/latest/*.cpu.pprof
 
-# OLD and NEW name two folders of profiles/out. With HTTP= there is only the table.
+# OLD and NEW are the paths of two runs' folders. With HTTP= there is only the table.
 OLD  ?=
 NEW  ?=
 HTTP ?= localhost:0

@@ -193,18 +193,17 @@ func completed(b *results.Benchmark, name string, sizes []int) []int {
 }
 
 // sizesOfRound saves time: unless the sizes or the rounds were chosen, later rounds repeat only
-// the size of the goals and those above it.
+// the size of the goals.
 func (h Headline) sizesOfRound(t *runner.Trial, sizes []int) []int {
 	if t.Round == 1 || len(h.Sizes) > 0 || t.Options.Rounds > 0 {
 		return sizes
 	}
-	from := largestForAll(t.Results(), sizes)
-	return slices.DeleteFunc(completed(t.Results(), t.Spec.Name, sizes), func(n int) bool { return n < from })
+	return []int{largestForAll(t.Results(), sizes)}
 }
 
 // play adds consumers to one server, and measures at each size.
 func (h Headline) play(ctx context.Context, t *runner.Trial, d dialect, sizes []int) error {
-	a, err := newSubscribers(ctx, t, d, slices.Max(append(sizes, 1)))
+	a, err := newSubscribers(ctx, t, d, slices.Max(sizes))
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,8 @@ func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
 	if err := s.fixed(ctx, c, o.fixedStep(), c.withinReach(doubtful)); err != nil {
 		return err
 	}
-	if !s.hasOverload() {
+	// The goals are the relay's. To save time, the other servers are overloaded only once.
+	if !s.hasOverload() || c.Round > 1 && !s.trial.Spec.Program.IsOurs() {
 		return nil
 	}
 	highest, _ := lastAt(c.Points, c.Highest)

@@ -124,21 +124,20 @@ func LastTwo(dir string) (old, now string, err error) {
 	return runs[len(runs)-2], runs[len(runs)-1], nil
 }
 
-// DiffArguments returns the arguments of "go tool pprof" that subtract one run from another. They
-// cover the profiles of a kind that both have, of the loads that selected accepts.
-func DiffArguments(old, now, kind string, selected func(load string) bool) (args, loads []string, err error) {
-	var files []string
+// Common returns the profiles of a kind that two runs both have, of the loads that selected
+// accepts: the loads, and their files in each run.
+func Common(old, now, kind string, selected func(load string) bool) (loads, before, after []string, err error) {
 	had := profilesIn(old, kind)
 	for _, file := range profilesIn(now, kind) {
 		load := file[:len(file)-len("."+kind+".pprof")]
 		if slices.Contains(had, file) && selected(load) {
-			args = append(args, "-diff_base="+filepath.Join(old, file))
-			files = append(files, filepath.Join(now, file))
 			loads = append(loads, load)
+			before = append(before, filepath.Join(old, file))
+			after = append(after, filepath.Join(now, file))
 		}
 	}
-	if len(files) == 0 {
-		return nil, nil, fmt.Errorf("%s and %s have no such %s profile in common", old, now, kind)
+	if len(loads) == 0 {
+		return nil, nil, nil, fmt.Errorf("%s and %s have no such %s profile in common", old, now, kind)
 	}
-	return append(args, files...), loads, nil
+	return loads, before, after, nil
 }

@@ -57,11 +57,12 @@ func TestTheLastTwoRunsAreComparedOnTheirCommonLoads(t *testing.T) {
 	old, now, err := LastTwo(dir)
 	must(t, err)
 	all := func(string) bool { return true }
-	args, _, err := DiffArguments(old, now, "cpu", all)
-	if want := []string{"-diff_base=" + wantOld + "/b.cpu.pprof", wantNew + "/b.cpu.pprof"}; !slices.Equal(args, want) {
-		t.Errorf("arguments %q, want %q: %v", args, want, err)
+	loads, before, after, err := Common(old, now, "cpu", all)
+	got := slices.Concat(loads, before, after)
+	if want := []string{"b", wantOld + "/b.cpu.pprof", wantNew + "/b.cpu.pprof"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q: %v", got, want, err)
 	}
-	if _, _, err := DiffArguments(old, now, "heap", all); err == nil {
+	if _, _, _, err := Common(old, now, "heap", all); err == nil {
 		t.Error("runs without a heap profile are compared")
 	}
 }

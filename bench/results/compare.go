@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,6 +24,9 @@ func Compare(old, now *Run) (string, error) {
 	for _, is := range now.Benchmarks {
 		was := old.benchmark(is.Name)
 		paragraph(&page, "## "+inline(is.Title))
+		if was.about != "" || is.about != "" {
+			fmt.Fprintf(&page, "\nold: %s\nnew: %s\n", cmp.Or(was.about, old.about()), cmp.Or(is.about, now.about()))
+		}
 		if g := compare(was, is); len(g.rows) > 1 {
 			g.write(&page)
 			common = true
@@ -66,6 +70,9 @@ func compare(old, now *Benchmark) grid {
 func change(was, is Series) (text string) {
 	if was.Median() > 0 {
 		text = Factor.Text(is.Median() / was.Median())
+	}
+	if len(was) < 2 || len(is) < 2 {
+		return text + " (one round)"
 	}
 	oldLow, oldHigh := was.Range()
 	low, high := is.Range()

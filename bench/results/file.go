@@ -98,6 +98,11 @@ func Read(name string, upgrades ...Upgrade) (*Run, error) {
 		case all == nil:
 			all = r
 		default:
+			for _, b := range r.Benchmarks {
+				if r.about() != all.about() {
+					b.about = r.about()
+				}
+			}
 			all.Benchmarks = append(all.Benchmarks, r.Benchmarks...)
 		}
 	}

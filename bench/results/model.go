@@ -32,6 +32,8 @@ type Benchmark struct {
 	Layout
 	Servers []Server `json:"servers"` // in the order of the tables
 	Samples []Sample `json:"samples"` // in the order of measuring
+
+	about string // of its own run, if that differs from the others of a directory
 }
 
 // Layout says how a benchmark's samples are shown.

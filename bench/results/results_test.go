@@ -147,7 +147,7 @@ func TestCompare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantLines(t, page, "| large | a | p99 | 5 ms | 10 ms | 2.00x |", "| 1.00x ~ |", "Only in the old run: small on b")
+	wantLines(t, page, "| large | a | p99 | 5 ms | 10 ms | 2.00x (one round) |", "| 1.00x ~ |", "Only in the old run: small on b")
 	now.Benchmarks[0].Name = "other"
 	if _, err := Compare(old, now); !errors.Is(err, ErrNothingInCommon) {
 		t.Errorf("different benchmarks: %v", err)

@@ -12,8 +12,8 @@ import (
 const latencyHelp = `Sends two events a second to 1,000, 5,000 and 10,000 WebSocket consumers, and to as many
 as the limit on descriptors allows, up to 100,000. Measures p50, p99 and the last
 delivery, and how much of each is the client's. The first round has all sizes, and two
-more repeat the largest. That takes about 7 minutes. Writes latency.md, latency.json
-and latency-by-consumers.svg to the --out directory.
+more repeat the largest that all servers completed. That takes about 7 minutes. Writes
+latency.md, latency.json and latency-by-consumers.svg to the --out directory.
 
 The servers are sluice, nats, centrifugo, bun and floor, which is a bare loop of
 write(2) without TLS. Missing ones are skipped. On request there are sluice-1, sluice-2

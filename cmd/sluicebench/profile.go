@@ -147,6 +147,7 @@ func (a *app) record(ctx context.Context, cmd *cli.Command, l profiled, run stri
 		return err
 	}
 	files, err := os.ReadDir(out)
+	recorded := false
 	for _, file := range files {
 		load, kind, _ := strings.Cut(file.Name(), ".")
 		if l.renames {
@@ -154,7 +155,11 @@ func (a *app) record(ctx context.Context, cmd *cli.Command, l profiled, run stri
 		}
 		if strings.HasSuffix(kind, ".pprof") { // the client's profile names no kind
 			err = errors.Join(err, os.Rename(filepath.Join(out, file.Name()), filepath.Join(run, load+"."+kind)))
+			recorded = true
 		}
+	}
+	if err == nil && !recorded {
+		return errors.New("no profile was recorded: the load is idle, or was left out")
 	}
 	return err
 }
@@ -202,24 +207,40 @@ func (a *app) runProfileDiff(ctx context.Context, cmd *cli.Command) (err error) 
 	if err != nil {
 		return err
 	}
-	args, loads, err := profiling.DiffArguments(old, now, cmd.String("kind"), func(load string) bool { return isSelected(load, cmd.StringSlice(flagOnly)) })
+	// Some loads have several profiles, such as return-sluice-away.
+	patterns := cmd.StringSlice(flagOnly)
+	for _, pattern := range patterns {
+		patterns = append(patterns, pattern+"-*")
+	}
+	loads, before, after, err := profiling.Common(old, now, cmd.String("kind"), func(load string) bool { return isSelected(load, patterns) })
 	if err != nil {
 		return err
 	}
-	ctx, release := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
-	defer release()
-	pprof := func(own ...string) error {
-		c := exec.CommandContext(ctx, "go", slices.Concat([]string{"tool", "pprof"}, own, args)...)
-		c.Stdout, c.Stderr = a.stdout, a.stderr
-		c.Cancel = func() error { return c.Process.Signal(os.Interrupt) } // go passes it on to pprof
-		if err := c.Run(); ctx.Err() == nil {
-			return err
-		}
-		return nil
-	}
-	_, _ = fmt.Fprintf(a.stdout, "old: %s\nnew: %s\nloads: %s\n\n", old, now, strings.Join(loads, ", "))
-	if err := pprof("-top", "-nodecount=25"); err != nil || cmd.String("http") == "" {
+	dir, err := os.MkdirTemp("", "sluicebench")
+	if err != nil {
 		return err
 	}
-	return pprof("-http=" + cmd.String("http"))
+	defer os.RemoveAll(dir)
+	ctx, release := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
+	defer release()
+	base := filepath.Join(dir, "base.pprof") // "go tool pprof" takes only one
+	if err := a.pprof(ctx, before, "-proto", "-output="+base); err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintf(a.stdout, "old: %s\nnew: %s\nloads: %s\n\n", old, now, strings.Join(loads, ", "))
+	if err := a.pprof(ctx, after, "-diff_base="+base, "-top", "-nodecount=25"); err != nil || cmd.String("http") == "" {
+		return err
+	}
+	return a.pprof(ctx, after, "-diff_base="+base, "-http="+cmd.String("http"))
+}
+
+// pprof runs "go tool pprof" until it ends or is interrupted.
+func (a *app) pprof(ctx context.Context, files []string, flags ...string) error {
+	c := exec.CommandContext(ctx, "go", slices.Concat([]string{"tool", "pprof"}, flags, files)...)
+	c.Stdout, c.Stderr = a.stdout, a.stderr
+	c.Cancel = func() error { return c.Process.Signal(os.Interrupt) } // go passes it on to pprof
+	if err := c.Run(); ctx.Err() == nil {
+		return err
+	}
+	return nil
 }

@@ -409,8 +409,8 @@ const (
 // pass would follow at once, it makes non-urgent batches pause for as long as this one took, so
 // that they collect more events. Otherwise busy loops would fill all cores with writes of a few
 // events each. The pause applies only if the pass wrote to a group that allows no delay, and
-// only if several loops have subscribers: each then has shorter passes than a single loop would, so
-// latency is still no worse than with one.
+// only if several loops have subscribers: once they share them evenly, each has
+// shorter passes than a single loop would, so latency is still no worse than with one.
 //
 // A pause for a single loop was rejected: it saves a third of the CPU time, but adds 60 % to
 // the p99 latency.

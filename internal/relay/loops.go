@@ -34,9 +34,11 @@ func raiseMaxProcs() {
 	}
 }
 
-// spareFrom is how many connections each other loop must have before the loop on a history's core
-// gets any. One event takes a loop about 20 ms to write to that many.
-const spareFrom = 2000
+// spareShare, divided by the number of loops, is how many connections each other loop must have
+// before the loop on a history's core gets any. On two cores that is 2,000, to which one loop writes
+// an event in about 20 ms. It is also how many TLS handshakes may be unfinished (R943). The loops
+// have equal parts of those, so a burst opens the spare loop before the others have used up theirs.
+const spareShare = 4000
 
 // chooseLoops returns the number of loops, and netloop's SpareFrom (R1902).
 //
@@ -56,7 +58,7 @@ func chooseLoops(cfg config.Config, cores int) (loops, spare int) {
 		case c.Delays():
 			cores--
 		default:
-			spare = spareFrom
+			spare = spareShare / min(max(cores, 1), config.MaxLoops)
 		}
 	}
 	return min(max(cores, 1), config.MaxLoops), spare

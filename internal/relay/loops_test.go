@@ -43,7 +43,8 @@ func TestAHistoryTakesOneLoopsCoreOrMakesItASpare(t *testing.T) {
 	}{
 		{"", "", "", 2, 2, 0},
 		{"", "250ms", "", 2, 2, 0},
-		{"1GiB", "", "", 2, 2, spareFrom},
+		{"1GiB", "", "", 2, 2, 2000},
+		{"1GiB", "", "", 8, 8, 500},
 		{"1GiB", "", "3", 2, 3, 0},
 		{"1GiB", "250ms", "", 1, 1, 0},
 		{"1GiB", "250ms", "", 2, 1, 0},
