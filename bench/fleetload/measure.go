@@ -35,7 +35,8 @@ func (s *stage) measure(ctx context.Context, c, earlier *Curve) error {
 		return err
 	}
 	// The goals are the relay's. To save time, the other servers are overloaded only once.
-	if !s.hasOverload() || c.Round > 1 && !s.trial.Spec.Program.IsOurs() {
+	hasHadIt := c.Round > 1 && !s.trial.Spec.Program.IsOurs()
+	if !s.hasOverload() || hasHadIt {
 		return nil
 	}
 	highest, _ := lastAt(c.Points, c.Highest)
