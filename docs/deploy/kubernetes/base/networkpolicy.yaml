@@ -1,4 +1,4 @@
-# The admin listener shows metrics, profiles and the slowest consumers of all fleets
+# The admin listener shows metrics, profiles and the slowest subscribers of all fleets
 # without a token, so only the namespace monitoring may reach it. Probes come from
 # the pod's own node, which a policy always admits.
 apiVersion: networking.k8s.io/v1

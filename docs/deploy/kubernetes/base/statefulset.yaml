@@ -59,7 +59,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           # The main port opens once the history is loaded. /readyz would also fail while the disk is
-          # full, and take the only pod out of the Service although it serves readers and commands.
+          # full, and take the only pod out of the Service although it serves subscribers and commands.
           readinessProbe:
             tcpSocket: {port: http}
             periodSeconds: 2
