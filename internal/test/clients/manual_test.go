@@ -87,10 +87,10 @@ func TestTheManualsExamplesWork(t *testing.T) {
 			must(t, agent.AwaitExit())
 			awaitOutput(t, agent, "alice wants 3 replicas")
 
-			awaitOutput(t, team.example("clients.md", "Project, person and cost"), "shop alice 1200 0.02")
+			awaitOutput(t, team.example("reference/client-libraries.md", "Project, person and cost"), "shop alice 1200 0.02")
 			awaitOutput(t, team.example("clients.md", "Stream text"), "Hello, world.")
 
-			must(t, team.example("clients.md", "Several workers").AwaitExit())
+			must(t, team.example("reference/client-libraries.md", "Several workers").AwaitExit())
 			for turn, e := range team.wantTypes("chat-7", "session.started", "session.started", "session.started") {
 				if e.Epoch != int64(turn) || e.Source != "aep://shop/agent/chat" {
 					t.Errorf("turn %d begins with %s", turn, e.text)
