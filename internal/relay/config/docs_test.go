@@ -55,22 +55,27 @@ func TestSettingsPageIsCurrent(t *testing.T) {
 	}
 }
 
-func TestOperationsPageShowsThePresets(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/operations.md")
-	_, section, _ := strings.Cut(string(page), "### Presets")
-	section, _, _ = strings.Cut(section, "\n## ")
-	rows := regexp.MustCompile("`(\\w+)`"+strings.Repeat(` \| (\w+)`, 3)).FindAllStringSubmatch(section, -1)
-	if len(rows) == 0 {
-		t.Fatalf("found no table of presets: %v", err)
-	}
-	for column, preset := range []string{"", "edge", "large-node"} {
-		var pairs []string
-		for _, row := range rows {
-			pairs = append(pairs, row[1]+"="+row[2+column])
+func TestPagesShowThePresets(t *testing.T) {
+	f := func(name, heading, preset string) {
+		t.Helper()
+		page, err := os.ReadFile("../../../docs/" + name)
+		_, section, _ := strings.Cut(string(page), heading)
+		section, _, _ = strings.Cut(section, "\n#")
+		rows := regexp.MustCompile("(?m)^\\| `([A-Z_]+)`"+strings.Repeat(` \| (\w+)`, 2)).FindAllStringSubmatch(section, -1)
+		if len(rows) == 0 {
+			t.Fatalf("found no table of a preset in %s: %v", name, err)
 		}
-		got := strings.Replace(mustRead(t, pairs...).String(), EnvProfile+"=", EnvProfile+"="+preset, 1)
-		if got != mustRead(t, EnvProfile+"="+preset).String() {
-			t.Errorf("preset %q differs from the page's %v", preset, pairs)
+		for column, profile := range []string{"", preset} {
+			var pairs []string
+			for _, row := range rows {
+				pairs = append(pairs, row[1]+"="+row[2+column])
+			}
+			got := strings.Replace(mustRead(t, pairs...).String(), EnvProfile+"=", EnvProfile+"="+profile, 1)
+			if got != mustRead(t, EnvProfile+"="+profile).String() {
+				t.Errorf("preset %q differs from %v in %s", profile, pairs, name)
+			}
 		}
 	}
+	f("reference/operations.md", "### Presets", "edge")
+	f("large-node.md", "## The preset", "large-node")
 }
