@@ -101,7 +101,7 @@ func TestDistWithoutATag(t *testing.T) {
 		needSystemd(t)
 		isolate(t, "TestTeamFromThePackage", distVariable+"="+dist,
 			firstDistVariable+"="+makeReleasedDist(t, released.V100),
-			previousDistVariable+"="+makeReleasedDist(t, released.V120))
+			previousDistVariable+"="+makeReleasedDist(t, released.V130))
 	})
 }
 

@@ -116,10 +116,10 @@ func TestTeamFromThePackage(t *testing.T) {
 		s.goBack(firstDist, dist)
 	})
 
-	t.Run("upgrade from 1.2.0 and back", func(t *testing.T) {
+	t.Run("upgrade from 1.3.0 and back", func(t *testing.T) {
 		previousDist := os.Getenv(previousDistVariable)
 		if previousDist == "" {
-			t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", released.V120)
+			t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", released.V130)
 		}
 		s := newServer(t, authority, previousDist)
 		s.follow(operator, teamPage, "Set up the server")

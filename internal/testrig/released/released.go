@@ -19,6 +19,7 @@ const (
 	V100 = "922439a348828f6214ba34997b828f9922d2e58f"
 	V110 = "c3186d3d07283d261383a7dcc91c6cfae75c6f0d"
 	V120 = "e85986e54466110c62efa74cbbdcaca70e4fea5b"
+	V130 = "f2eb02f17f6707692ee291f0d6268741aba6967c"
 )
 
 // buildTimeout bounds the wait for another test's build, which takes minutes with
