@@ -25,6 +25,7 @@ const (
 	logStream    = "sluice"
 	logSubject   = "sluice.sluice.log"
 	kindHeader   = "Sluice-Kind"
+	restHeader   = "Sluice-Rest"
 	bucketName   = "sluice_usage"
 	bucketStream = "KV_" + bucketName
 )

@@ -14,8 +14,12 @@
 //   - STATEFAULTS-5: without a real loss, each node's totals of usage equal the model's,
 //     deleted sessions included. A session and its paired OpenTelemetry session
 //     count once.
+//   - STATEFAULTS-6: an erased fleet stays gone, whichever version opens the log.
+//   - STATEFAULTS-7: during a rolling upgrade, a subscriber with a cursor gets every
+//     acknowledged event once, and in the same order as all others.
 //
 // To repeat a run's steps, pass its seed with -state.seed.
 //
-// Thread rule: one goroutine drives all relays of a test.
+// Thread rule: one goroutine drives all relays of a test. The clients of a load have
+// their own goroutines, which the test waits for.
 package statefaults

@@ -7,16 +7,19 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/released"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
-// releases are the first two with a history, which a7348f6 lacks, and the latest.
+// releases are the first two with a history, which a7348f6 lacks, and the latest two.
 var releases = []struct {
 	commit string
 	modern bool // it has cursors and rows, and takes OpenTelemetry
+	alike  bool // it has the same totals as this version
 }{
-	{"54ad8439411d7a6f892f9381b8e61a5ce77dba70", false},
-	{released.V100, true},
-	{released.V120, true},
+	{commit: "54ad8439411d7a6f892f9381b8e61a5ce77dba70"},
+	{commit: released.V100, modern: true},
+	{commit: released.V120, modern: true},
+	{commit: released.V130, modern: true, alike: true},
 }
 
 // Covers R810 and R830.
@@ -37,6 +40,9 @@ func checkUpgradeAndRollback(t *testing.T, newWorld func(*testing.T) *world) {
 		t.Run(release.commit[:7], func(t *testing.T) {
 			w := newWorld(t)
 			older := released.Program(t, release.commit)
+			if release.alike {
+				w.alike = older
+			}
 			n := w.start(older)
 			for turn, next := range []string{current, older, current, current} {
 				var cursor string
@@ -69,8 +75,16 @@ func checkUpgradeAndRollback(t *testing.T, newWorld func(*testing.T) *world) {
 // These are the steps of docs/reference/upgrading.md: one node at a time, forward and back.
 func TestARollingUpgradeInCluster(t *testing.T) {
 	t.Parallel()
+	t.Run("1.3.0", func(t *testing.T) { checkRollingUpgrade(t, released.V130) })
+	t.Run("1.2.0", func(t *testing.T) {
+		slow.Only(t)
+		checkRollingUpgrade(t, released.V120)
+	})
+}
+
+func checkRollingUpgrade(t *testing.T, commit string) {
 	w := newClusterWorld(t)
-	older := released.Program(t, released.V120)
+	older := released.Program(t, commit)
 	nodes := []*node{w.start(older), w.start(older), w.start(older)}
 	for turn, next := range []string{current, current, current, older, older, older} {
 		i := turn % len(nodes)

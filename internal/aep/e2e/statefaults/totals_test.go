@@ -63,7 +63,7 @@ func (w *world) usageOfJob(of *agent) usage {
 // checkTotals checks STATEFAULTS-5.
 func (w *world) checkTotals(n *node, fleet string) {
 	w.t.Helper()
-	if n.program != current {
+	if !w.hasExactTotals(n) {
 		return
 	}
 	var want usage

@@ -18,6 +18,8 @@ var (
 	current string // the path of this version's program
 	seeds   = testrelay.SeedFlag("state.seed")
 	fleets  = []string{"blue", "red"} // their sessions have the same names
+	// busyFleets are those that publish during an upgrade under load.
+	busyFleets = append([]string{"green"}, fleets...)
 )
 
 const (
@@ -35,6 +37,7 @@ type world struct {
 	random   *rand.Rand
 	settings []string
 	dir      string // of history.db; "" in a cluster
+	alike    string // a released program that must have the same totals as this version
 	crowded  bool   // other sessions take the memory for summaries, and the rows of a watch
 
 	nodes   []*node // those that run
@@ -62,7 +65,7 @@ func newClusterWorld(t *testing.T) *world {
 
 func newWorld(t *testing.T, settings ...string) *world {
 	var grants strings.Builder
-	for _, fleet := range append([]string{fillerFleet}, fleets...) {
+	for _, fleet := range append([]string{fillerFleet}, busyFleets...) {
 		fmt.Fprintf(&grants, "[[grant]]\nname = %q\nfleet = %[1]q\ntoken = %q\nmay = ['publish', 'observe', 'operate']\n", fleet, token(fleet))
 	}
 	w := &world{t: t, random: seeds.Rand(t), padded: map[string]uint64{}, settings: append(settings,
@@ -184,8 +187,10 @@ func (w *world) publish(a *agent, from int) {
 }
 
 // waiting returns a new agent that has a label, usage and an open question.
-func (w *world) waiting(session string) *agent {
-	a := w.agent(fleets[0], session)
+func (w *world) waiting(session string) *agent { return w.waitingIn(fleets[0], session) }
+
+func (w *world) waitingIn(fleet, session string) *agent {
+	a := w.agent(fleet, session)
 	a.act(w.random)
 	a.add("x.sluice.usage.reported", "", "", "", usage{1000, 40})
 	a.add("progress.status", "", "paused", "", usage{})
@@ -266,5 +271,7 @@ func (w *world) delete(n *node, a *agent) {
 	n.do(a.fleet, "DELETE", "/sessions?session="+a.session, "text/plain", "")
 	w.agents = slices.DeleteFunc(w.agents, func(other *agent) bool { return other == a })
 	w.deleted = append(w.deleted, a)
-	w.lacksErased = w.lacksErased || n.program != current
+	w.lacksErased = w.lacksErased || !w.hasExactTotals(n)
 }
+
+func (w *world) hasExactTotals(n *node) bool { return n.program == current || n.program == w.alike }
