@@ -248,8 +248,26 @@ func decodeObject(raw []byte, v any) error {
 	if kindOf(trimSpace(raw)) != '{' {
 		return ErrFrame
 	}
-	if err := frameAPI.Unmarshal(raw, v); err != nil {
+	if frameAPI.Unmarshal(raw, v) != nil && decodeMembers(raw, v) != nil {
 		return ErrFrame
+	}
+	return nil
+}
+
+// decodeMembers decodes an object that sonic has refused into a wire type. On arm64, sonic
+// converts every number, even in raw JSON, and so refuses a valid one such as 1e400.
+// encoding/json cannot fill a struct here, because it ignores the case of names.
+func decodeMembers(raw []byte, v any) error {
+	wire := reflect.ValueOf(v).Elem()
+	if wire.Kind() == reflect.Map {
+		return json.Unmarshal(raw, v)
+	}
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(raw, &members); err != nil {
+		return err
+	}
+	for field, value := range wire.Fields() {
+		value.SetBytes(members[field.Tag.Get("json")])
 	}
 	return nil
 }
