@@ -42,7 +42,11 @@ func withPump(t *testing.T, sync time.Duration, test func(*testing.T, *pump)) {
 				p.ask()
 				test(t, p)
 				p.disk.SetSpeed(0, 0)
+				p.Elapse(200 * time.Millisecond) // Settle alone has too few commits for the backlog
 				p.Settle()
+				if n := p.Budget.UsedBytes(); n != 0 {
+					t.Errorf("%d bytes still wait to be stored", n)
+				}
 			})
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -55,7 +56,18 @@ func newRealRig(t *testing.T, cfg feedConfig, log aepwsstore.Config) *realRig {
 		l.BindHop(func(f func()) { f() })
 	}
 	ready.Done()
+	t.Cleanup(x.closeLines)
 	return x
+}
+
+// closeLines lets the loops finish their work before feedRig.finish looks for leftovers.
+// That cannot do it, because these loops' wakes go to x.woken.
+func (x *realRig) closeLines() {
+	for _, n := range x.lines {
+		n.Reset()
+	}
+	isBusy := func(f *feed) bool { return len(f.groups)+len(f.behind)+len(f.ready)+f.reads > 0 }
+	x.await("the end of all work", func() bool { return !slices.ContainsFunc(x.hub.feeds, isBusy) })
 }
 
 // await runs the loops until cond holds.
