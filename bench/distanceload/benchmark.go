@@ -54,11 +54,12 @@ var diskRows = []struct {
 	{name: "sync-10ms-four", traffic: traffic{busy: 4, quiet: true}, sync: 10 * ms, share: 0.7},
 	{name: "sync-10ms-alone", traffic: traffic{busy: 1}, sync: 10 * ms, share: 0.7},
 	{name: "cluster-2ms", traffic: traffic{busy: 1, quiet: true}, sync: 2 * ms, nats: 2 * ms, share: 0.6},
+	{name: "cluster-2ms-forty", traffic: traffic{busy: 40, quiet: true}, sync: 2 * ms, nats: 2 * ms},
 	{name: "cluster-30ms", traffic: traffic{busy: 1, quiet: true}, sync: 2 * ms, nats: 30 * ms, share: 0.5},
 }
 
 const diskNote = `Forty sockets publish events of 300 bytes as fast as they can, and one reader follows each fleet.
-A quiet fleet asks 20 questions a second. In "alone" the busy fleet asks them itself, and in "four" there are four busy fleets.
+A quiet fleet asks 20 questions a second. In "alone" the busy fleet asks them itself, and in "four" and "forty" there are that many busy fleets.
 "sync" adds that time to each sync. A "cluster" has one NATS server that far away, which syncs each write, 2 ms more slowly than this disk.
 The cores are those of the measured server alone.
 
