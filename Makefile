@@ -43,7 +43,7 @@ endif
 # Only build, install and dist use the profile cmd/sluice/default.pgo, because
 # it recompiles every package. PGO=off leaves it out.
 PGO ?= auto
-build install dist test-install: GOFLAGS := $(filter-out $(NO_DWARF),$(GOFLAGS))
+build install dist test-install arm: GOFLAGS := $(filter-out $(NO_DWARF),$(GOFLAGS))
 
 # Without a tag VERSION is empty, and the constant in cmd/sluice/version.go applies.
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null)
@@ -159,6 +159,25 @@ cross: ## check that sluice compiles and links for macOS, Windows and Linux on A
 		[ $$GOOS != darwin ] || $(GO) vet $(UNOPTIMIZED_ALL) $(CROSS_VET) || exit 1; \
 	done
 
+# On Arm itself, run "make test-arm EMULATOR=".
+EMULATOR ?= qemu-aarch64
+ARM := GOOS=linux GOARCH=arm64
+
+.PHONY: arm
+arm: ## build bin/arm64/sluice as "make dist" builds it for Linux on Arm
+	$(ARM) $(GO) build -pgo='$(PGO)' -ldflags '-s $(STAMP)' -o bin/arm64/sluice ./cmd/sluice
+
+.PHONY: emulator
+emulator:
+	@$(if $(EMULATOR),command -v $(firstword $(EMULATOR)) >/dev/null || { echo "$(EMULATOR) is missing: install qemu-user" >&2; exit 1; })
+
+.PHONY: test-arm
+test-arm: TIMEOUT = 30m
+test-arm: export SLUICE_EMULATOR = $(EMULATOR)
+test-arm: emulator arm ## run the tests of codec and engine, and the main job, for Linux on Arm (needs qemu-user, curl)
+	$(ARM) $(GO) test -exec '$(EMULATOR)' -timeout $(TIMEOUT) ./codec/... ./engine/...
+	SLUICE_ARM='$(CURDIR)/bin/arm64/sluice' $(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/test/arm
+
 # The packages whose tests take longest or wait most. "go test" starts packages in
 # the order given, and one of these at the end would leave the cores idle.
 LONGEST := internal/aep/e2e/contract cmd/sluice internal/test/deploy internal/sync/device \
@@ -175,9 +194,9 @@ except = $(if $(filter file,$(origin PKG)),$(call longest-first,$(filter-out $(a
 PACKAGES = $(patsubst github.com/sluice-relay/sluice/%,./%,$(shell $(GO) list -find ./...))
 
 # Every test of these skips outside "make test-clients", "test-agents", "test-install",
-# "test-deploy" or "conformance".
+# "test-deploy", "test-arm" or "conformance".
 NEED_TOOLS := %/e2e/interop %/e2e/agents %/e2e/board %/e2e/otel %/e2e/conformance \
-	internal/test/install internal/test/containers
+	internal/test/install internal/test/containers internal/test/arm
 
 # The benchmark suite is not part of the relay, and is slow to compile.
 BENCH_SUITE := bench/% cmd/sluicebench
@@ -288,6 +307,7 @@ test-slow: ## run what CI has no time for; do this before a release (over two ho
 	$(MAKE) test-suites
 	$(MAKE) cross
 	$(MAKE) test-portable
+	$(MAKE) test-arm
 	$(MAKE) test-tls
 	$(MAKE) fuzz
 	$(MAKE) microbench BENCHTIME=1x

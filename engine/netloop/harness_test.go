@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -26,6 +27,10 @@ const patience = time.Minute
 // the tests.
 const childEnv = "NETLOOP_TEST_CHILD"
 
+// emulator is the command that runs this test binary under "make test-arm". The
+// kernel cannot start the binary without it.
+var emulator = strings.Fields(os.Getenv("SLUICE_EMULATOR"))
+
 // children are the programs for TestMain, by name.
 var children = map[string]func(){}
 
@@ -40,7 +45,8 @@ func TestMain(m *testing.M) {
 // child starts the named program in a process of its own.
 func child(t *testing.T, name string, args ...string) *exec.Cmd {
 	t.Helper()
-	cmd := exec.Command(os.Args[0], args...)
+	argv := slices.Concat(emulator, os.Args[:1], args)
+	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), childEnv+"="+name)
 	return cmd
 }

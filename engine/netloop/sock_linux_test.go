@@ -22,7 +22,25 @@ func TestConnectionsInheritKeepAliveTimes(t *testing.T) {
 	})
 }
 
+// needSocketCounters skips the test under an emulator that returns only the first
+// four bytes of TCP_INFO and SO_MEMINFO, as QEMU 7.2 does.
+func needSocketCounters(t *testing.T) {
+	t.Helper()
+	if len(emulator) == 0 {
+		return
+	}
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	if info, _ := memoryInfo(fd); info[unix.SK_MEMINFO_SNDBUF] == 0 {
+		t.Skip("the emulator does not pass on a socket's counters")
+	}
+}
+
 func TestBacklogFollowsTheAcceptQueue(t *testing.T) {
+	needSocketCounters(t)
 	ln, err := listenTCP("127.0.0.1", "0")
 	if err != nil {
 		t.Fatal(err)
@@ -46,6 +64,7 @@ func TestBacklogFollowsTheAcceptQueue(t *testing.T) {
 }
 
 func TestOverflowsAreCountedOnce(t *testing.T) {
+	needSocketCounters(t)
 	ln, err := listenTCP("127.0.0.1", "0")
 	if err != nil {
 		t.Fatal(err)

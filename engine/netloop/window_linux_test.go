@@ -76,6 +76,7 @@ func (s *stream) fill() (heldBytes int) {
 // growWindow lets the kernel hold a megabyte. Loopback has no bytes in flight, so unsent
 // ones stand for them.
 func (s *stream) growWindow() (heldBytes int) {
+	needSocketCounters(s.t)
 	if s.option(unix.SOL_SOCKET, unix.SO_SNDBUF) < 1<<20 {
 		s.t.Skip("net.ipv4.tcp_wmem allows no large window")
 	}
