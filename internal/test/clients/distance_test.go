@@ -107,7 +107,9 @@ func TestCallsWaitWhileASlowLinkConfirmsEvents(t *testing.T) {
 
 // Covers R4092, R4094.
 func TestAClientNamesTheLimitThatSlowsIt(t *testing.T) {
-	const backlog = 350
+	// A client reports at a confirmation that leaves an event of over 5 s in its queue. Two
+	// confirmations can be shortTimeout apart, so the backlog must last more than 9 s.
+	const backlog = 550
 	forEachClient(t, func(t *testing.T, team *team) {
 		team.start("SLUICE_INGEST_RATE=50", "SLUICE_INGEST_BURST=10")
 		alice := team.joinOver(team.startLink(fastRate, 0), "alice", object{"timeout": shortTimeout})
