@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -63,20 +64,23 @@ func catchUp(t *testing.T, j *history.Journal) {
 
 // Covers R1810.
 func TestACommitHasABatchForEachFleet(t *testing.T) {
-	l := open(t, testConfig(t))
-	j, sink := startJournal(t, l)
-	var done sync.WaitGroup
-	for word := range strings.FieldsSeq("b1 g1 b2 r~ g2 b- b3") {
-		r := history.Record{Fleet: word[:1], Session: word}
-		r.Kind = map[byte]history.Kind{'~': history.KindTransient, '-': history.KindDelete}[word[1]]
-		done.Add(1)
-		wantErr(t, j.Enqueue(history.Origin{}, []history.Record{r}, func(error) { done.Done() }), nil)
-	}
-	j.Flush()
-	done.Wait()
-	if got := fmt.Sprint(sink.text, " ", j.Stats().Batches, state(t, l).Last); got != "[]b1b2g1g2r~b-b3 3 4" {
-		t.Errorf("the sink, the commits and the batches: %s", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		l := open(t, testConfig(t))
+		j, sink := startJournal(t, l)
+		synctest.Wait() // until the writer sleeps, or it may take the first record alone
+		var done sync.WaitGroup
+		for word := range strings.FieldsSeq("b1 g1 b2 r~ g2 b- b3") {
+			r := history.Record{Fleet: word[:1], Session: word}
+			r.Kind = map[byte]history.Kind{'~': history.KindTransient, '-': history.KindDelete}[word[1]]
+			done.Add(1)
+			wantErr(t, j.Enqueue(history.Origin{}, []history.Record{r}, func(error) { done.Done() }), nil)
+		}
+		j.Flush()
+		done.Wait()
+		if got := fmt.Sprint(sink.text, " ", j.Stats().Batches, state(t, l).Last); got != "[]b1b2g1g2r~b-b3 3 4" {
+			t.Errorf("the sink, the commits and the batches: %s", got)
+		}
+	})
 }
 
 // Covers R1813 and R1815.
