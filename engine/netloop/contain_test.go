@@ -131,6 +131,12 @@ func TestHangingLoopIsFatal(t *testing.T) {
 		// machine does.
 		s.checkEvery, s.deadChecks = time.Millisecond, 1000
 	})
+	// The start needs every loop, and the checks begin only after it.
+	poll.Until(t, "the start", func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.phase == serving
+	})
 	release := make(chan struct{})
 	if err := s.Loops()[1].Post(func() { <-release }); err != nil {
 		t.Fatal(err)
