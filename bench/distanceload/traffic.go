@@ -23,8 +23,7 @@ const (
 	askers   = 10
 	askEvery = 500 * time.Millisecond // for each of them
 
-	// maxFleets is enough for every row.
-	maxFleets = 5
+	maxFleets = publishers + 1 // one for each publisher, and the quiet one
 	// patience is how long a server may take to answer, or to deliver what it owes.
 	patience = time.Minute
 )
