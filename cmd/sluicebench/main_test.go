@@ -129,7 +129,8 @@ func TestReport(t *testing.T) {
 		if code != exitOK || !strings.Contains(out, "1.06x (0.96x to 1.07x)") {
 			t.Errorf("exit %d, %q, %q", code, out, errs)
 		}
-		if text, err := os.ReadFile(filepath.Join(dir, page)); err != nil || !strings.HasPrefix(out, string(text)) || len(text) == 0 {
+		report := filepath.Join(dir, page)
+		if text, err := os.ReadFile(report); err != nil || out != string(text)+"\nThis report is in "+report+".\n" {
 			t.Errorf("%v, %.200q", err, text)
 		}
 		for _, plot := range []string{"latency.svg", "throughput.svg", "cpu.svg", "memory.svg"} {
