@@ -208,9 +208,9 @@ func (a *app) runProfileDiff(ctx context.Context, cmd *cli.Command) (err error) 
 		return err
 	}
 	// Some loads have several profiles, such as return-sluice-away.
-	patterns := cmd.StringSlice(flagOnly)
-	for _, pattern := range patterns {
-		patterns = append(patterns, pattern+"-*")
+	var patterns []string
+	for _, pattern := range cmd.StringSlice(flagOnly) {
+		patterns = append(patterns, pattern, pattern+"-*")
 	}
 	loads, before, after, err := profiling.Common(old, now, cmd.String("kind"), func(load string) bool { return isSelected(load, patterns) })
 	if err != nil {
