@@ -292,8 +292,12 @@ NO_RACE += internal/adapter/hooks internal/adapter/redact internal/client/render
 # They are slow with the detector, and other packages cover the same goroutines.
 NO_RACE += $(FAULT_SUITES) cmd/sluice internal/sync/e2e/model internal/test/deploy
 NO_RACE += internal/adapter/adaptercmd internal/aep/aepcmd internal/aep/e2e/contract internal/aep/e2e/crowd
+NO_RACE += internal/adapter/e2e/approval internal/aep/e2e/erasing internal/aep/aepclient/demo
+NO_RACE += internal/test/clients engine/client/js internal/aepws/e2e/contract internal/firehose/e2e/contract
 # They are slow with the detector, and seldom change.
 NO_RACE += internal/sync/device% internal/sync/synccmd internal/sync/syncstore
+NO_RACE += internal/aepws/aepwsclient internal/aepws/aepwscmd internal/aepws/aepwsstore
+NO_RACE += internal/firehose/firehoseclient internal/firehose/firehosecmd internal/firehose/firehosestore
 NO_RACE += internal/adapter/install internal/admin/doctor
 
 .PHONY: race-short

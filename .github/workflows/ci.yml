@@ -37,3 +37,6 @@ jobs:
       - name: Give root the checkout, or git refuses it
         run: chown -R root:root .
       - run: .ci/run
+      - name: Install the packages before a release
+        if: github.ref_type == 'tag'
+        run: make test-install
