@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -105,6 +106,27 @@ func startEmit(t *testing.T, r *relay, flags ...string) publisher {
 	}
 }
 
+// postHook posts a hook as Claude Code does over HTTP. Instance.Hook would give up after
+// two seconds, which a busy machine can exceed.
+func postHook(ctx context.Context, to adapter.Instance, payload string) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+to.Address+"/hooks/claude-code", strings.NewReader(payload))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Authorization", "Bearer "+to.Key)
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return errors.New(resp.Status)
+	}
+	return nil
+}
+
 func startAdapter(t *testing.T, r *relay) publisher {
 	dir := t.TempDir()
 	settings, err := adapter.LoadSettings(dir)
@@ -127,8 +149,7 @@ func startAdapter(t *testing.T, r *relay) publisher {
 		send: func(from, to int) {
 			const hook = `{"session_id":"s%d","hook_event_name":"PreToolUse","tool_name":"Read","tool_use_id":"t%d","tool_input":{}}`
 			for i := from; i < to; i++ {
-				payload := strings.NewReader(fmt.Sprintf(hook, i%sessionCount, i))
-				if _, err := instance.Hook(t.Context(), "claude-code", payload); err != nil {
+				if err := postHook(t.Context(), instance, fmt.Sprintf(hook, i%sessionCount, i)); err != nil {
 					t.Errorf("hook %d: %v", i, err)
 				}
 			}
