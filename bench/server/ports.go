@@ -10,7 +10,8 @@ import (
 
 // Servers get ports below 32768, where Linux by default begins those that it gives out itself.
 // One of those could go to a client's connection before the server binds it, or during a restart.
-const firstPort, ports = 10000, 32768 - 10000
+// They also stay below 20000, where the ports begin that other packages' tests keep across a restart.
+const firstPort, ports = 10000, 20000 - 10000
 
 var (
 	// Ports are taken in turn, so that none is chosen twice before its server binds it. The

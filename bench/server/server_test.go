@@ -150,13 +150,13 @@ func TestNginx(t *testing.T) {
 	}
 }
 
-func TestPortsDifferAndAreNotTheKernels(t *testing.T) {
+func TestPortsDifferAndAreNotTheKernelsOrTheTests(t *testing.T) {
 	seen := map[string]bool{}
-	for range 50 {
+	for range ports / 2 {
 		port, err := freePort()
 		must(t, err)
-		if n, _ := strconv.Atoi(port); seen[port] || n < 1024 || n >= 32768 {
-			t.Fatalf("got %s after %v", port, seen)
+		if n, _ := strconv.Atoi(port); seen[port] || n < 1024 || n >= 20000 {
+			t.Fatalf("got %s after %d others", port, len(seen))
 		}
 		seen[port] = true
 	}
