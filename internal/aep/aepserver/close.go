@@ -104,7 +104,7 @@ func (k *socket) OnTimer() {
 	case k.ending:
 		k.shutDown()
 	case k.Greeting.Load() == nil:
-		k.helloRequired()
+		k.helloRequired(true)
 	case k.peer.Now().Sub(k.peer.LastHeard()) >= silence:
 		k.disconnect(reasonSilent, 1001, "timeout", serve.CloseTimeout)
 	default:

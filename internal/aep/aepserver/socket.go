@@ -144,10 +144,10 @@ func (k *socket) OnText(msg []byte) {
 	switch {
 	case !sc.IsObject() || !ok:
 		if !greeted {
-			k.helloRequired()
+			k.helloRequired(false)
 		}
 	case !greeted && string(typ) != "hello":
-		k.helloRequired()
+		k.helloRequired(false)
 	case !greeted:
 		k.onHello(msg)
 	case isEventType(typ):
@@ -184,8 +184,11 @@ func isEventType(typ []byte) bool {
 	return false
 }
 
-func (k *socket) helloRequired() {
-	k.fail(reasonNoHello, &aep.ErrorFrame{Code: aep.CodeHelloRequired, Detail: "the first message must be hello"}, 1002, "hello required")
+// helloRequired closes a socket that has sent no hello. If only the time has run out, the refusal
+// is temporary: the client or its link may have stalled, so it should connect again (R308).
+func (k *socket) helloRequired(timedOut bool) {
+	refusal := &aep.ErrorFrame{Code: aep.CodeHelloRequired, Detail: "the first message must be hello", Temporary: timedOut}
+	k.fail(reasonNoHello, refusal, 1002, "hello required")
 }
 
 func (k *socket) onHello(msg []byte) {

@@ -11,7 +11,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
-const needHello = `{"type":"error","code":"hello-required","detail":"the first message must be hello","temporary":false}`
+const (
+	needHello = `{"type":"error","code":"hello-required","detail":"the first message must be hello","temporary":false}`
+	lateHello = `{"type":"error","code":"hello-required","detail":"the first message must be hello","temporary":true}`
+)
 
 // TestSocketIsPingedAtIntervals: a frame with the time and a protocol ping each 25
 // s after hello, never earlier. A peer whose stack answers the latter and which
@@ -79,7 +82,7 @@ func TestStreamPings(t *testing.T) {
 
 // TestHelloDeadline: 10 s from the upgrade for a complete hello, whatever
 // else comes; the first frame is the error (R307), and all that counts the
-// connection goes at once (R334). Covers R308 and W24.
+// connection goes at once (R334). Covers R308, R3300 and W24.
 func TestHelloDeadline(t *testing.T) {
 	hello := aeptest.ClientFrame(relaytest.OpText, aeptest.HelloText)
 	const badJSON = `{"type":"error","code":"bad-json"`
@@ -108,7 +111,7 @@ func TestHelloDeadline(t *testing.T) {
 			}
 			r.WantCounts("before the deadline", 1, 0)
 			r.Pass(2 * aeptest.Tick)
-			w.WantFrames("at the deadline", needHello, "close 1002 hello required")
+			w.WantFrames("at the deadline", lateHello, "close 1002 hello required")
 			r.WantCounts("at the deadline", 0, 0)
 			r.Pass(2*time.Second - 2*aeptest.Tick)
 			if w.Gone() {
@@ -120,6 +123,13 @@ func TestHelloDeadline(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Covers R3300.
+func TestAnotherMessageBeforeHelloIsRefusedForGood(t *testing.T) {
+	w := aeptest.NewRig(t, 1<<20).Upgrade()
+	w.Send(aeptest.ClientFrame(relaytest.OpText, `{"type":"ping"}`))
+	w.WantFrames("after a ping", needHello, "close 1002 hello required")
 }
 
 // TestHelloInTime: a hello that is complete within 10 s is in time, and the
