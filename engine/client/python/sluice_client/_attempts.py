@@ -6,7 +6,8 @@ import random
 import time
 
 from ._errors import SluiceError, describe
-from ._relay import Relay, StatusError, TokenError
+from ._http import StatusError
+from ._relay import Relay, TokenError
 from ._waiting import Backoff, sleep_unless_clock_jumps
 
 _MAX_WAIT_SECONDS = 30  # whatever the relay or a proxy asks for

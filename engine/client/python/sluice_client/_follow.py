@@ -12,14 +12,8 @@ from urllib.parse import urlencode
 from ._attempts import Attempts
 from ._errors import SluiceError, require
 from ._events import decode, encode, identity, string
-from ._relay import (
-    MAX_MESSAGE_BYTES,
-    Body,
-    Relay,
-    StatusError,
-    patience_for,
-    seconds_in,
-)
+from ._http import Body, StatusError
+from ._relay import MAX_MESSAGE_BYTES, Relay, patience_for, seconds_in
 from ._waiting import ClockJumped, sleep_unless_clock_jumps
 
 _MAX_REMEMBERED = 16_384  # more than any publisher resends

@@ -9,7 +9,8 @@ from urllib.parse import urlencode
 from ._attempts import Attempts
 from ._errors import SluiceError, require
 from ._events import Event, decode, encode, string
-from ._relay import MAX_MESSAGE_BYTES, Relay, StatusError
+from ._http import StatusError
+from ._relay import MAX_MESSAGE_BYTES, Relay
 from ._waiting import Progress
 
 _MAX_PAGES = 10  # each has up to 1,000 sessions and 8 MiB (R60)

@@ -4,7 +4,7 @@ import unittest
 from unittest.mock import patch
 
 from sluice_client import connect
-from sluice_client._relay import StatusError
+from sluice_client._http import StatusError
 
 
 class Waits(unittest.IsolatedAsyncioTestCase):

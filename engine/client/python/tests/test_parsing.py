@@ -14,7 +14,7 @@ from sluice_client import SluiceError
 from sluice_client._access import _login_in, expiry_of, normal_address
 from sluice_client._events import decode, digest
 from sluice_client._follow import Blocks
-from sluice_client._relay import StatusError, _read_head
+from sluice_client._http import StatusError, read_head
 
 
 def mutations(text: bytes) -> list[bytes]:
@@ -73,7 +73,7 @@ class Streams(unittest.IsolatedAsyncioTestCase):
         reader.feed_data(first)
         asyncio.get_running_loop().call_soon(reader.feed_data, rest)
         asyncio.get_running_loop().call_soon(reader.feed_eof)
-        body, blocks = await _read_head(reader), Blocks()
+        body, blocks = await read_head(reader), Blocks()
         found: list[dict[bytes, bytes]] = []
         while data := await body.read():
             found += blocks.feed(data)

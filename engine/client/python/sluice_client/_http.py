@@ -1,0 +1,101 @@
+"""Reads HTTP responses."""
+
+import asyncio
+import re
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from email.utils import mktime_tz, parsedate_tz
+
+from ._events import Event, decode, string
+from ._waiting import Progress
+
+_READ_BYTES = 64 << 10
+
+
+class StatusError(Exception):
+    """The relay, or a proxy, has answered with another status than expected."""
+
+    def __init__(self, status: int, headers: Mapping[str, str], body: bytes) -> None:
+        answer = decode(body)
+        detail = string(answer, "detail") or body.decode(errors="replace").strip()
+        self.status = status
+        self.target = headers.get("location", "").partition("?")[0][:200]
+        self.retry_after = _seconds_until(headers.get("retry-after", ""))
+        self.code = string(answer, "error")
+        self.is_from_relay = _is_from_relay(status, headers, answer)
+        super().__init__(f"the relay answered {status} {detail[:500]}".strip())
+
+
+def _is_from_relay(status: int, headers: Mapping[str, str], answer: Event) -> bool:
+    """Recognizes the two forms of the relay's own refusals (R3363)."""
+    if status in (401, 403) and string(answer, "error") and string(answer, "detail"):
+        return True
+    is_text = headers.get("content-type") == "text/plain; charset=utf-8"
+    is_public = headers.get("access-control-allow-origin") == "*"
+    return status in (400, 403, 426) and is_text and is_public
+
+
+def _seconds_until(retry_after: str) -> float:
+    """Reads a number of seconds or a date. Anything else is 0."""
+    if retry_after.isdecimal():
+        return float(retry_after)
+    with suppress(ValueError, OverflowError, IndexError):
+        if date := parsedate_tz(retry_after):
+            return max(mktime_tz(date) - time.time(), 0)
+    return 0
+
+
+class Body:
+    """The body of an HTTP response. Only read takes from the connection."""
+
+    def __init__(self, reader: asyncio.StreamReader, head: bytes) -> None:
+        fields = (line.partition(":") for line in head.decode("latin-1").split("\r\n"))
+        self.headers = {name.lower(): value.strip() for name, _, value in fields}
+        self._reader = reader
+        self._chunked = self.headers.get("transfer-encoding", "").lower() == "chunked"
+        self._left = 0  # bytes of the current chunk
+
+    async def read(self) -> bytes:
+        """Returns the next bytes, or none at the end."""
+        if not self._chunked:  # the request has asked to close the connection
+            return await self._reader.read(_READ_BYTES)
+        if self._left == 0:
+            line = await self._reader.readline()
+            if line == b"\r\n":  # the end of the previous chunk
+                line = await self._reader.readline()
+            size = re.match(rb"[0-9A-Fa-f]+", line)
+            if not size:
+                raise ConnectionError("the response ended early")
+            self._left = int(size[0], 16)
+        data = await self._reader.read(min(self._left, _READ_BYTES))
+        self._left -= len(data)
+        return data
+
+    def fail(self, error: Exception) -> None:
+        """Makes the current or the next read raise an error."""
+        self._reader.set_exception(error)
+
+    async def read_all(self, limit: int, progress: Progress | None = None) -> bytes:
+        text = bytearray()
+        length = self.headers.get("content-length", "")
+        if length.isdecimal():  # a proxy may leave the connection open
+            limit = int(min(float(length), limit))
+        while len(text) < limit and (data := await self.read()):
+            text += data
+            if progress:
+                progress.reach(len(text))
+        return bytes(text)
+
+
+async def read_head(reader: asyncio.StreamReader) -> Body:
+    head = await reader.readuntil(b"\r\n\r\n")
+    status = re.match(rb"HTTP/1\.[01] (\d{3})", head)
+    if not status:
+        raise ConnectionError("the answer is not HTTP")
+    body = Body(reader, head)
+    if status[1] != b"200":
+        raise StatusError(
+            int(status[1]), body.headers, await body.read_all(_READ_BYTES)
+        )
+    return body
