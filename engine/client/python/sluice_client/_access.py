@@ -201,6 +201,9 @@ def _saved_login(address: str) -> Login:
 
 def _trusting(ca_file: str) -> ssl.SSLContext:
     context = ssl.create_default_context()
+    # Python 3.13 sets this flag, which refuses the certificates of many proxies that
+    # inspect TLS. Go, Node and earlier Pythons accept them.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     try:
         if ca_file:
             context.load_verify_locations(ca_file)

@@ -57,7 +57,8 @@ def connect(
     which runs as a task that the client does not wait for.
 
     If no direct connection opens, the client uses HTTPS_PROXY or HTTP_PROXY, except
-    for loopback and for the hosts in NO_PROXY.
+    for this machine and for the hosts in NO_PROXY. With plain http, the relay must first
+    answer GET /healthz through the proxy.
 
     max_pending bounds the bytes that the relay has not confirmed. A call fails after
     timeout seconds without progress. The relay sends a sign of life every heartbeat

@@ -7,16 +7,19 @@ import re
 import socket
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any
 from urllib.parse import unquote_to_bytes, urlsplit
 from urllib.request import getproxies_environment
 
 from ._errors import describe
+from ._events import decode
+from ._http import StatusError, read_head
+from ._tcp import Attempt, Race, connect, has_succeeded
 
-_CONNECT_SECONDS = 10
+_CONNECT_SECONDS = 10  # for each step
 _HEAD_START_SECONDS = 2  # of the direct attempt
 _SHORT_HEAD_START_SECONDS = 0.3  # if the last connection has needed the proxy
 _MAX_HEAD_BYTES = 16 << 10
+_MAX_HEALTH_BYTES = 4 << 10
 
 
 @dataclass(frozen=True)
@@ -42,12 +45,16 @@ def parse_proxy(text: str) -> Proxy:
     try:
         parts = urlsplit(f"//{address}")
         port = parts.port or (443 if scheme == "https" else 80)
+        host = parts.hostname or ""
+        # Messages show the host. Other text in its place may hold a password.
+        if not re.fullmatch(r"[\w.-]+", host):
+            ipaddress.IPv6Address(host)
     except ValueError:
         return Proxy()
     if user and ":" not in user:
         user += ":"
     credentials = unquote_to_bytes(user.encode(errors="surrogateescape"))
-    return Proxy(scheme, parts.hostname or "", port, credentials)
+    return Proxy(scheme, host, port, credentials)
 
 
 def proxy_for(scheme: str, host: str, port: int) -> Proxy | None:
@@ -55,10 +62,29 @@ def proxy_for(scheme: str, host: str, port: int) -> Proxy | None:
     variables = getproxies_environment()
     text = variables.get(scheme, "").strip()
     exceptions = variables.get("no", "").lower().replace(",", " ").split()
-    exceptions += ["localhost", "127.0.0.0/8", "::1", "::ffff:127.0.0.0/104"]
-    if not text or any(_matches(each, host, port) for each in exceptions):
+    if not text or _is_this_machine(host):
+        return None
+    if any(_matches(each, host, port) for each in exceptions):
         return None
     return parse_proxy(text)
+
+
+def _is_this_machine(host: str) -> bool:
+    """Reports, without a lookup, whether a proxy would take a host for itself.
+
+    This is too generous to decide where a saved token may go (R2752).
+    """
+    name = host.lower().removesuffix(".")
+    if name == "localhost" or name.endswith(".localhost"):
+        return True
+    with suppress(OSError, ValueError):  # the system also reads short forms, as 127.1
+        name = socket.inet_ntoa(socket.inet_aton(name))
+    try:
+        address = ipaddress.ip_address(name)
+    except ValueError:
+        return False
+    address = getattr(address, "ipv4_mapped", None) or address
+    return address.is_loopback or address.is_unspecified
 
 
 def _matches(pattern: str, host: str, port: int) -> bool:
@@ -82,50 +108,64 @@ class Dialer:
 
     The direct way has a head start, because a proxy that is set for other programs
     may not reach the relay. That attempt goes on while the proxy is tried.
+
+    Without TLS, the proxy can read the token. A relay that restarts looks just like
+    a firewall that refuses, so the relay must first answer through the proxy without
+    a token, and the direct way must then fail once more. Each connection starts anew.
     """
 
     def __init__(self, url: str) -> None:
-        parts = urlsplit(url)
-        self.host = parts.hostname or ""
-        self._port = parts.port or (443 if parts.scheme == "https" else 80)
-        self._proxy = proxy_for(parts.scheme, self.host, self._port)
+        self._url = urlsplit(url)
+        self.host = self._url.hostname or ""
+        self._port = self._url.port or (443 if self._url.scheme == "https" else 80)
+        self._proxy = proxy_for(self._url.scheme, self.host, self._port)
         self.through: Proxy | None = None  # of the last attempt, if it has connected
 
     async def dial(self) -> socket.socket:
         """Returns a connection to the relay, without TLS yet."""
-        attempts = [asyncio.create_task(_connect(self.host, self._port))]
-        winner = None
-        try:
-            winner = await self._race(attempts)
-            self.through = None if winner is attempts[0] else self._proxy
-            return winner.result()
-        finally:
-            for attempt in attempts:
-                if attempt is not winner:
-                    attempt.add_done_callback(_discard)
-                    attempt.cancel()
+        with Race() as race:
+            direct = race.start(connect(self.host, self._port))
+            tunnel = None
+            if self._proxy and await self._needs_proxy(race, self._proxy):
+                tunnel = race.start(self._tunnel(self._proxy))
+            connection = await race.wait_for_all(_CONNECT_SECONDS)
+            self.through = self._proxy if tunnel and race.winner is tunnel else None
+            if connection:
+                return connection
+            cause = _failure_of(direct)
+            if self._proxy:
+                cause += f"; through {self._proxy}: {_failure_of(race.attempts[-1])}"
+            raise ConnectionError(cause)
 
-    async def _race(
-        self, attempts: list[asyncio.Task[socket.socket]]
-    ) -> asyncio.Task[socket.socket]:
-        """Adds the proxy's attempt if it is needed, and returns the first success."""
-        direct = attempts[0]
-        if self._proxy:
-            wait = _SHORT_HEAD_START_SECONDS if self.through else _HEAD_START_SECONDS
-            await asyncio.wait([direct], timeout=wait)
-            if not _has_connected(direct):
-                attempts.append(asyncio.create_task(self._tunnel(self._proxy)))
-        loop = asyncio.get_running_loop()
-        deadline = loop.time() + _CONNECT_SECONDS
-        while not (winner := next(filter(_has_connected, attempts), None)):
-            running = [attempt for attempt in attempts if not attempt.done()]
-            left = deadline - loop.time()
-            if not running or left <= 0:
-                self.through = None
-                causes = [_failure_of(attempt) for attempt in attempts]
-                raise ConnectionError(f"; through {self._proxy}: ".join(causes))
-            await asyncio.wait(running, timeout=left, return_when="FIRST_COMPLETED")
-        return winner
+    async def _needs_proxy(self, race: Race, proxy: Proxy) -> bool:
+        """Gives the direct way its chances, and reports whether a tunnel is due."""
+        head_start = _SHORT_HEAD_START_SECONDS if self.through else _HEAD_START_SECONDS
+        if await race.wait_for_last(head_start):
+            return False
+        if self._url.scheme == "https":
+            return True
+        probe = race.start(self._probe(proxy))
+        if await race.wait_for_last(_CONNECT_SECONDS) or not has_succeeded(probe):
+            return False
+        race.start(connect(self.host, self._port))
+        return not await race.wait_for_last(head_start)
+
+    async def _probe(self, proxy: Proxy) -> None:
+        """Raises an error unless the relay itself answers through the proxy (R50)."""
+        reader, writer = await asyncio.open_connection(sock=await self._tunnel(proxy))
+        lines = [f"GET {self._url.path}/healthz HTTP/1.1", f"Host: {self._url.netloc}"]
+        try:
+            writer.write("\r\n".join([*lines, "Connection: close", "", ""]).encode())
+            body = await read_head(reader)
+            health = decode(await body.read_all(_MAX_HEALTH_BYTES))
+        except StatusError as error:  # its page may be the proxy's, so quote none of it
+            raise ConnectionError(f"GET /healthz got {error.status}") from None
+        except EOFError:
+            raise ConnectionError("GET /healthz got no answer") from None
+        finally:
+            writer.transport.abort()
+        if health.get("ok") is not True:
+            raise ConnectionError("the answer to GET /healthz is not the relay's")
 
     async def _tunnel(self, proxy: Proxy) -> socket.socket:
         """Opens a tunnel with CONNECT (RFC 9110, section 9.3.6)."""
@@ -139,7 +179,7 @@ class Dialer:
             encoded = base64.b64encode(proxy.credentials).decode()
             lines.append(f"Proxy-Authorization: Basic {encoded}")
         request = "\r\n".join([*lines, "", ""]).encode()
-        connection = await _connect(proxy.host, proxy.port)
+        connection = await connect(proxy.host, proxy.port)
         try:
             await asyncio.get_running_loop().sock_sendall(connection, request)
             await _await_tunnel(connection)
@@ -166,48 +206,9 @@ async def _await_tunnel(connection: socket.socket) -> None:
         raise ConnectionError(f"it answered {status[1].decode()}")
 
 
-async def _connect(host: str, port: int) -> socket.socket:
-    """Tries each address of a host in turn."""
-    loop = asyncio.get_running_loop()
-    failures = []
-    for family, type, protocol, _, address in await _resolve(host, port):
-        connection = None
-        try:
-            connection = socket.socket(family, type, protocol)
-            connection.setblocking(False)
-            await loop.sock_connect(connection, address)
-            return connection
-        except BaseException as error:
-            if connection:
-                connection.close()
-            if not isinstance(error, OSError):
-                raise
-            failures.append(describe(error))
-    raise ConnectionError(", ".join(failures))
-
-
-async def _resolve(host: str, port: int) -> list[Any]:
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        loop = asyncio.get_running_loop()
-        return await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-    # A lookup needs a thread, which a program that is exiting cannot start.
-    return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-
-
-def _has_connected(attempt: asyncio.Task[socket.socket]) -> bool:
-    return attempt.done() and not attempt.cancelled() and not attempt.exception()
-
-
-def _failure_of(attempt: asyncio.Task[socket.socket]) -> str:
+def _failure_of(attempt: Attempt) -> str:
     error = attempt.exception() if attempt.done() else None
     return describe(error) if error else f"no answer within {_CONNECT_SECONDS} s"
-
-
-def _discard(attempt: asyncio.Task[socket.socket]) -> None:
-    if _has_connected(attempt):
-        attempt.result().close()
 
 
 def _authority(host: str, port: int) -> str:

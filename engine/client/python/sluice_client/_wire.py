@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from websockets.asyncio.client import ClientConnection
-from websockets.protocol import State
+from websockets.frames import DATA_OPCODES, Frame
+from websockets.protocol import Event, State
 
 if sys.platform == "linux":
     import fcntl
@@ -21,12 +22,20 @@ class Wire(ClientConnection):
     """A connection that knows when it last received data, and what is unsent."""
 
     heard_at = 0.0
+    _partial_bytes = 0  # received since the read that completed the last frame
 
     def data_received(self, data: bytes) -> None:
-        # A gateway's own pings say nothing about the relay.
-        if len(data) > _MAX_CONTROL_FRAME_BYTES:
-            self.heard_at = time.monotonic()
+        self._partial_bytes += len(data)
         super().data_received(data)
+        if self._partial_bytes > _MAX_CONTROL_FRAME_BYTES:  # so it is a data frame
+            self.heard_at = time.monotonic()
+
+    def process_event(self, event: Event) -> None:
+        self._partial_bytes = 0
+        # A gateway's own pings say nothing about the relay, however many arrive.
+        if isinstance(event, Frame) and event.opcode in DATA_OPCODES:
+            self.heard_at = time.monotonic()
+        super().process_event(event)
 
     async def send_all(self, texts: Sequence[bytes]) -> None:
         """Sends text messages with at most two writes."""

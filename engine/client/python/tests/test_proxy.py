@@ -8,15 +8,17 @@ import base64
 import os
 import socket
 import unittest
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import Any
 from unittest.mock import patch
 from urllib.parse import urlsplit
 
+from test_dialing import silent_address
 from test_parsing import mutations
 
 from sluice_client import Client, SluiceError, connect
-from sluice_client._dialer import Proxy, _await_tunnel, parse_proxy, proxy_for
+from sluice_client._access import _is_private
+from sluice_client._dialer import Dialer, Proxy, _await_tunnel, parse_proxy, proxy_for
 
 
 def setUpModule() -> None:
@@ -39,10 +41,6 @@ class Variables(unittest.TestCase):
             ("192.0.2.7", "192.0.2.0/24", True),
             ("192.0.2.7", "192.0.2.8,2001:db8::/32", False),
             ("2001:db8::1", "[2001:db8::1]:443", True),
-            ("localhost", "", True),
-            ("app.localhost", "", True),
-            ("127.0.0.2", "", True),
-            ("::1", "", True),
         ]:
             variables = {"HTTPS_PROXY": "proxy.invalid:3128", "NO_PROXY": exceptions}
             with self.subTest(host=host, exceptions=exceptions):
@@ -50,6 +48,33 @@ class Variables(unittest.TestCase):
                     proxy = proxy_for("https", host, 443)
                     self.assertIsNone(proxy_for("http", host, 80))
                 self.assertEqual(proxy is None, is_direct)
+
+    def test_this_machine_has_no_proxy(self) -> None:
+        own = """localhost LOCALHOST. app.localhost 127.0.0.2 127.0.0.1. 127.1 0.0.0.0 0
+            ::1 :: 0:0::0 ::ffff:127.0.0.1 ::FFFF:7f00:2 ::ffff:0.0.0.0"""
+        others = """notlocalhost localhost.invalid 127.0.0.1.invalid 0.0.0.1 ::2
+            ::ffff:192.0.2.7"""
+        variables = patch.dict(os.environ, {"http_proxy": "proxy.invalid"}, clear=True)
+        with variables, patch("socket.getaddrinfo", side_effect=AssertionError):
+            hosts = f"{own} {others}".split()
+            direct = [host for host in hosts if not proxy_for("http", host, 80)]
+        self.assertEqual(direct, own.split())
+
+    def test_a_saved_token_is_not_sent_to_all_of_those(self) -> None:  # R2752
+        for host in ("app.localhost", "0.0.0.0", "[::]"):
+            self.assertFalse(_is_private(f"http://{host}"), host)
+
+    def test_only_a_host_is_shown(self) -> None:
+        for text in [
+            "http://ann:secret",
+            "http://ann%3Asecret%40proxy.invalid:3128",
+            "proxy.invalid;password=secret",
+            "ann secret proxy.invalid:3128",
+            "http://[ann:secret]:3128",
+            "http://DOMAIN\\ann:secret#1@proxy.invalid:3128",
+            "http://proxy.invalid:3128/?password=secret",
+        ]:
+            self.assertNotIn("secret", str(parse_proxy(text)))
 
     def test_a_password_is_never_taken_for_the_address(self) -> None:
         proxy = parse_proxy("http://ann:123/4#%41@@proxy.invalid:3128/")
@@ -76,7 +101,10 @@ async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
 class Tunnels(unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self) -> None:
         self.relay = urlsplit(os.environ["SLUICE_URL"])
-        self.requests: list[bytes] = []
+        self.requests: list[bytes] = []  # to the proxy
+        self.tunnelled: list[bytes] = []  # the first request in each tunnel
+        self.page = b""  # that the proxy sends in the relay's place
+        self.direct_after_probe = ""
         server = await asyncio.start_server(self.serve, "127.0.0.1", 0)
         self.addCleanup(server.close)
         self.address = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
@@ -86,6 +114,11 @@ class Tunnels(unittest.IsolatedAsyncioTestCase):
         self.addCleanup(lookup.stop)
 
     async def look_up(self, host: str, port: int, **options: Any) -> list[Any]:
+        if host == "proxy.invalid":
+            return [
+                silent_address(self),
+                *socket.getaddrinfo("127.0.0.1", port, **options),
+            ]
         if self.direct == "silent":
             await asyncio.Event().wait()
         if self.direct == "unknown":
@@ -101,15 +134,30 @@ class Tunnels(unittest.IsolatedAsyncioTestCase):
             writer.write(b"HTTP/1.1 407 wrong is wrong\r\n\r\n")
             writer.close()
             return
-        back, on = await asyncio.open_connection(self.relay.hostname, self.relay.port)
         writer.write(b"HTTP/1.1 200 OK\r\n\r\n")
-        with suppress(asyncio.CancelledError):  # the test has ended
+        with suppress(asyncio.CancelledError, EOFError), closing(writer):
+            request = await reader.readuntil(b"\r\n\r\n")
+            self.tunnelled.append(request)
+            self.direct = self.direct_after_probe or self.direct
+            if self.page:
+                writer.write(self.page)
+                return
+            back, on = await asyncio.open_connection(
+                self.relay.hostname, self.relay.port
+            )
+            on.write(request)
             await asyncio.gather(copy(reader, on), copy(back, writer))
 
-    def connect(self, password: str, **options: Any) -> Client:
+    def connect(self, password: str, path: str = "", **options: Any) -> Client:
         variables = {"http_proxy": f"http://ann:{password}@{self.address}"}
         with patch.dict(os.environ, variables, no_proxy=""):
-            return connect(f"http://relay.invalid:{self.relay.port}", **options)
+            return connect(f"http://relay.invalid:{self.relay.port}{path}", **options)
+
+    def dialer(self, path: str = "") -> Dialer:
+        return self.connect("secret", path)._relay.dialer
+
+    def tokens_seen(self) -> list[bool]:
+        return [b"Authorization" in request for request in self.tunnelled]
 
     async def use_everything(self) -> None:
         commands = {"control.pause": lambda _: None}
@@ -125,7 +173,7 @@ class Tunnels(unittest.IsolatedAsyncioTestCase):
 
     async def test_an_unknown_name_goes_through_the_proxy(self) -> None:
         await self.use_everything()
-        self.assertEqual(len(self.requests), 3)
+        self.assertEqual(self.tokens_seen(), [False, True] * 3)
         line = f"CONNECT relay.invalid:{self.relay.port} HTTP/1.1\r\n"
         self.assertTrue(self.requests[0].startswith(line.encode()))
 
@@ -133,13 +181,55 @@ class Tunnels(unittest.IsolatedAsyncioTestCase):
         self.direct = "silent"
         with patch("sluice_client._dialer._HEAD_START_SECONDS", 0):
             await self.use_everything()
-        self.assertEqual(len(self.requests), 3)
+        self.assertEqual(self.tokens_seen(), [False, True] * 3)
 
     async def test_a_direct_way_is_preferred(self) -> None:
         self.direct = "open"
         with patch("sluice_client._dialer._HEAD_START_SECONDS", 60):
             await self.use_everything()
         self.assertEqual(self.requests, [])
+
+    async def test_a_relay_that_has_restarted_is_reached_directly(self) -> None:
+        self.direct_after_probe = "open"
+        with patch("sluice_client._dialer._HEAD_START_SECONDS", 60):
+            await self.use_everything()
+        self.assertEqual(len(self.requests), 1)
+        self.assertEqual(self.tokens_seen(), [False])
+
+    async def test_the_next_connection_tries_the_direct_way_first(self) -> None:
+        dialer = self.dialer()
+        (await dialer.dial()).close()
+        self.assertIsNotNone(dialer.through)
+        self.direct = "open"
+        with patch("sluice_client._dialer._SHORT_HEAD_START_SECONDS", 60):
+            (await dialer.dial()).close()
+        self.assertIsNone(dialer.through)
+        self.assertEqual(len(self.requests), 2)
+
+    async def test_only_the_relays_answer_opens_the_way(self) -> None:
+        for self.page in [
+            b"HTTP/1.1 200 OK\r\n\r\n<html>Log in, ann:secret</html>",
+            b'HTTP/1.1 200 OK\r\n\r\n{"ok":1}',
+            b'HTTP/1.1 503 ann:secret\r\n\r\n{"ok":true,"detail":"ann:secret"}',
+            b"HTTP/1.1 302 Found\r\nLocation: /ann:secret\r\n\r\n",
+            b"ann:secret",
+        ]:
+            self.requests.clear()
+            with self.assertRaisesRegex(ConnectionError, "GET /healthz") as caught:
+                await self.dialer().dial()
+            self.assertNotIn("secret", str(caught.exception))
+            self.assertEqual(len(self.requests), 1)
+
+    async def test_the_probe_keeps_the_path_prefix(self) -> None:
+        self.page = b'HTTP/1.1 200 OK\r\n\r\n{"ok":true,"sessions":0}'
+        (await self.dialer("/relay/").dial()).close()
+        self.assertRegex(self.tunnelled[0], b"^GET /relay/healthz ")
+
+    async def test_the_proxys_silent_address_is_passed(self) -> None:  # R4450
+        self.address = self.address.replace("127.0.0.1", "proxy.invalid")
+        dialer = self.dialer()
+        (await dialer.dial()).close()
+        self.assertIsNotNone(dialer.through)
 
     async def test_an_error_names_the_proxy_but_not_its_password(self) -> None:
         problems: asyncio.Queue[SluiceError] = asyncio.Queue()
