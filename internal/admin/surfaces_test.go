@@ -45,6 +45,7 @@ func surfaceMetrics() (m report.Metrics) {
 	aep.IngestMetrics(&m, store.IngestState{CommitWait: 12 * time.Millisecond, Window: 2400, Bottleneck: store.LogBottleneck}, report.NATS)
 	aep.PushMetrics(&m, push.Counters{Devices: 821, Sent: 822, Failed: 823, Gone: 824, Dropped: 825})
 	aep.ClusterMetrics(&m, 2, 3, 812*time.Second)
+	aep.NATSMetrics(&m, true)
 	aep.BucketMetrics(&m, history.Stats{HasBucket: true, BucketFull: true})
 	sync.Metrics(&m,
 		syncserver.Counters{

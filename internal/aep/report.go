@@ -84,6 +84,7 @@ func (r *running) metrics(m *report.Metrics) {
 	if nodes := r.nodes(); nodes != nil {
 		ClusterMetrics(m, len(nodes.List()), r.Hub().UnlimitedFleets(), min(nodes.Silence(), time.Since(r.host.Started)))
 		BucketMetrics(m, h.journal.Stats())
+		NATSMetrics(m, h.cluster.Outdated())
 	}
 }
 
@@ -196,6 +197,11 @@ func ClusterMetrics(m *report.Metrics, nodes, unlimitedFleets int, silence time.
 	m.Gauge("sluice_cluster_nodes", "Nodes that this node sees alive, including itself. The admin listener lists them at /nodes.", nodes)
 	m.Gauge("sluice_cluster_silence_seconds", "Time since this node's heartbeat last came back from NATS. At 6 s it refuses commands, at 12 s it is unready.", silence)
 	m.Gauge("sluice_cluster_unlimited_fleets", "Fleets without bytes_per_second, which can push the others out of the stream. 0 if there is only one fleet.", unlimitedFleets)
+}
+
+// NATSMetrics adds what this node knows of the versions of its NATS servers (R4420).
+func NATSMetrics(m *report.Metrics, outdated bool) {
+	m.Gauge("sluice_cluster_nats_outdated", "1 if this node's NATS server or the stream's leader is older than the minimum version, otherwise 0.", outdated)
 }
 
 // BucketMetrics adds the state of a cluster's bucket (R3041).

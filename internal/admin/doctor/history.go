@@ -21,6 +21,8 @@ const adviceReach = "raise SLUICE_HISTORY and the size of its volume, or limit t
 
 const adviceBytes = `set bytes_per_second, such as "100KiB", under [fleet_defaults] in SLUICE_ACCESS on every node`
 
+const adviceOldNATS = `upgrade every server to NATS 2.14.3 or later, or 2.12.12 or a later 2.12; the log names the version, after "too old"`
+
 // checkHistory says where the relay keeps events, and whether that works.
 func (d *doctor) checkHistory(context.Context) finding {
 	m := d.metrics
@@ -46,8 +48,15 @@ func (d *doctor) checkHistory(context.Context) finding {
 	if known && reach < age {
 		seen += ", but it has dropped events for space, and is complete only for the last " + reachText(reach)
 	}
+	isOutdated := m["sluice_cluster_nats_outdated"] == 1
+	if isOutdated {
+		seen += "; a NATS server is too old, and can deadlock or crash under the relay's reads and atomic batches"
+	}
 	if stalled := max(m["sluice_history_stalled_seconds"], m["sluice_cluster_silence_seconds"]); stalled >= stallSeconds {
 		return fail(fmt.Sprintf("%s; nothing could be stored for %.0f s", seen, stalled), adviceHistory)
+	}
+	if isOutdated {
+		return warn(seen, adviceOldNATS)
 	}
 	// The operator counts on the age that she has set, but space runs out long before (R2825).
 	if known && reach < age/shortReach {

@@ -86,7 +86,7 @@ func TestServerThatRefusesBatchesIsRefused(t *testing.T) {
 	r.stop() // the heartbeat reads r.js
 	r.beating.Wait()
 	r.js = oldServer{r.js}
-	if err := r.join(t.Context()); !strings.Contains(fmt.Sprint(err), "2.12.1") || errors.Is(markUnavailable(err), ErrUnavailable) {
+	if err := r.join(t.Context()); !strings.Contains(fmt.Sprint(err), "2.12.12") || errors.Is(markUnavailable(err), ErrUnavailable) {
 		t.Errorf("join returned %v, want a refusal that names the version", err)
 	}
 }

@@ -22,7 +22,7 @@ func (l *Log) checkBatches(ctx context.Context) error {
 	_, err := l.publish(ctx, messages...)
 	switch errorCode(err) {
 	case codeBatchHeader:
-		return fmt.Errorf("NATS 2.12.1 or later is needed: %w", err)
+		return fmt.Errorf("upgrade to %s: %w", minimumVersion, err)
 	case codeBatchIncomplete: // the leader changed between the two
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
@@ -40,7 +40,7 @@ func (l *Log) checkFeatures(have jetstream.StreamConfig) error {
 		{"file storage", have.Storage == jetstream.FileStorage},
 		{"limits that discard old messages", have.Retention == jetstream.LimitsPolicy && have.Discard == jetstream.DiscardOld},
 		{"allow_direct", have.AllowDirect},
-		{"allow_atomic (NATS 2.12.1 or later)", have.AllowAtomicPublish},
+		{"allow_atomic (" + minimumVersion + ")", have.AllowAtomicPublish},
 		{"allow_msg_ttl", have.AllowMsgTTL},
 		{"acknowledgements (no_ack is set)", !have.NoAck},
 		{fmt.Sprintf("max_msgs of -1, or at least %d", minMessages), have.MaxMsgs <= 0 || have.MaxMsgs >= minMessages},

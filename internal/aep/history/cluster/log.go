@@ -41,6 +41,7 @@ type Log struct {
 	// next Follow fails if the stream no longer has that identity.
 	shown         atomic.Pointer[identity]
 	duplicateSeen atomic.Pointer[time.Time] // when two streams last stored one heartbeat
+	outdated      atomic.Pointer[string]    // the version that checkVersions last warned of; "" for none
 
 	turns turns
 	draft *draft // owned by the caller of Save

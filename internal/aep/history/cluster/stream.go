@@ -54,6 +54,7 @@ func (l *Log) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
 		return nil, err
 	}
 	l.maxBytes.Store(info.Config.MaxBytes)
+	l.checkVersions(info)
 	return info, nil
 }
 
@@ -103,8 +104,8 @@ func (l *Log) create(ctx context.Context) (jetstream.Stream, error) {
 		return l.js.Stream(ctx, l.stream)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("create it with %d bytes (SLUICE_HISTORY) and %d replicas (SLUICE_CLUSTER_REPLICAS) on NATS %s (2.12.1 or later is needed): %w",
-			l.cfg.MaxBytes, l.replicas(), l.nc.ConnectedServerVersion(), err)
+		return nil, fmt.Errorf("create it with %d bytes (SLUICE_HISTORY) and %d replicas (SLUICE_CLUSTER_REPLICAS) on NATS %s (use %s): %w",
+			l.cfg.MaxBytes, l.replicas(), l.nc.ConnectedServerVersion(), minimumVersion, err)
 	}
 	l.cfg.Logger.Info("created the JetStream stream", "stream", l.stream, "replicas", stream.CachedInfo().Config.Replicas)
 	return stream, nil
