@@ -146,12 +146,17 @@ func (c *Change) loadMemo() {
 // Empty reports whether the file stays as it is.
 func (c *Change) Empty() bool { return c.after == c.before.text }
 
+// proxyLogin matches a setting such as HTTPS_PROXY up to the last "@" of its value, which is
+// in double or in single quotes. It captures all before the user.
+var proxyLogin = regexp.MustCompile(`(?i)(proxy["']?\s*[:=]\s*)(?:("(?:\w+://)?)(?:[^"\\\n]|\\.)*|('(?:\w+://)?)[^'\n]*)@`)
+
 // Diff returns the change as a unified diff that is safe for a terminal, with
-// bearer tokens hidden.
+// bearer tokens and the logins of proxies hidden.
 func (c *Change) Diff() string {
 	diff := udiff.Unified(c.before.path, c.before.path, c.before.text, c.after)
 	diff = strings.NewReplacer("\r\n", "\n", "\t", "    ", byteOrderMark, "").Replace(diff)
 	diff = regexp.MustCompile(`(["=])Bearer [^"\n]+"`).ReplaceAllString(diff, `${1}Bearer (hidden)"`)
+	diff = proxyLogin.ReplaceAllString(diff, "${1}${2}${3}(hidden)@")
 	lines := strings.Split(diff, "\n")
 	for i, line := range lines {
 		lines[i] = termsafe.Replace(line, '?')
