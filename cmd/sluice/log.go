@@ -16,7 +16,9 @@ func (a *app) relayLogger(cfg config.Config) (log *slog.Logger, flush func()) {
 	w := &logWriter{out: a.Stderr, onDrop: func(lines int) {
 		direct.Warn("log lines were dropped because stderr was not being read", "lines", lines)
 	}}
-	return newLogger(w, cfg), func() { w.flush(logExitWait) }
+	log = newLogger(w, cfg)
+	slog.SetDefault(log) // for the warning about a proxy variable
+	return log, func() { w.flush(logExitWait) }
 }
 
 // newLogger returns the log handler that the configuration asks for.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -115,7 +116,7 @@ func TestAnOldBacklogIsReportedOnceAMinute(t *testing.T) {
 
 func TestASlowOpeningGetsMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var r relay
+		r := &relay{transport: new(http.Transport)}
 		var got []error
 		for _, needs := range []time.Duration{25, 25, 25, 1, 25} {
 			var err error

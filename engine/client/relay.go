@@ -79,12 +79,12 @@ func chooseRelay(o Options) (r *relay, err error) {
 	}
 	r.URL = cmp.Or(r.URL, defaultAddress)
 	roots, err := loadRoots(cmp.Or(os.Getenv("SLUICE_CA_FILE"), r.CAFile))
-	r.transport = &http.Transport{
-		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots},
+	r.transport = transport.UseProxy(&http.Transport{
+		TLSClientConfig:    &tls.Config{RootCAs: roots},
 		DialContext:        (&net.Dialer{Timeout: dialTimeout}).DialContext,
 		DisableKeepAlives:  true, // nothing is left open after a call
 		DisableCompression: true, // a compressing proxy would delay a stream
-	}
+	})
 	return r, err
 }
 
@@ -107,6 +107,10 @@ func (r *relay) limitOpening(cancel func()) (opened func(error) error) {
 	begun := time.Now()
 	late := time.AfterFunc(r.patience.Limit(dialTimeout), cancel)
 	return func(err error) error {
+		if err != nil {
+			// Package http goes on with a handshake after its request has ended. This ends it.
+			r.transport.CloseIdleConnections()
+		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		switch isLate := !late.Stop(); {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
@@ -48,6 +49,8 @@ type Relay struct {
 	publisher *Relay      // see ForPublishing
 	publishes bool        // this is another relay's publisher
 	ifRefused string      // see WithTokenAdvice
+
+	proxy func(*http.Request) (*url.URL, error) // as in HTTP's transport
 }
 
 // New returns the relay at an http, https or unix URL (unix:/path). A host
@@ -85,8 +88,7 @@ func New(address, token string) (*Relay, error) {
 	u.Path = strings.TrimRight(u.Path, "/")
 	r.Base = u
 	dialer := &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}
-	r.HTTP = &http.Client{CheckRedirect: checkRedirect, Transport: TunnelWebSockets(&http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
+	base := transport.UseProxy(&http.Transport{
 		TLSHandshakeTimeout: 10 * time.Second,
 		MaxIdleConnsPerHost: 4,
 		DisableCompression:  true, // a compressing proxy would delay a stream
@@ -100,8 +102,20 @@ func New(address, token string) (*Relay, error) {
 			}
 			return conn, err
 		},
-	})}
+	})
+	r.proxy = base.Proxy
+	r.HTTP = &http.Client{CheckRedirect: checkRedirect, Transport: TunnelWebSockets(base)}
 	return r, nil
+}
+
+// Proxy returns the scheme, host and port of the proxy that all connections go through, or ""
+// if they are direct at first. The error is that of a variable that names no proxy.
+func (r *Relay) Proxy() (string, error) {
+	proxy, err := r.proxy(&http.Request{URL: r.Base})
+	if proxy == nil {
+		return "", err
+	}
+	return proxy.Scheme + "://" + proxy.Host, nil
 }
 
 // StartedBy names the command that starts the relay, for the error of a refused

@@ -1,5 +1,6 @@
 // Package transport has the mechanisms that the public client and the sluice
-// program's commands share. It is exported for them, and is not a stable API.
+// program's commands share. It is exported for them, and like all of engine, its
+// exported names stay compatible (docs/reference/compatibility.md).
 //
 // # The problem
 //
@@ -24,6 +25,8 @@
 // attempt more time, [Backoff] says when to make it, and [FitHello] which sessions it
 // claims again.
 //
+// [UseProxy] is the one place that reads the proxy variables.
+//
 // Thread rule: any goroutine may use a Wire or a Watchdog. The other types have no lock.
 //
 // Invariants:
@@ -31,4 +34,5 @@
 //   - TRANSPORT-1: reading never waits for writing, not even to answer a ping.
 //   - TRANSPORT-2: an empty Window has room for one event of any size.
 //   - TRANSPORT-3: the package imports only the standard library and coder/websocket.
+//   - TRANSPORT-4: no error or warning has more of a proxy than its scheme, host and port.
 package transport

@@ -12,24 +12,37 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 const maxAddrs = 8 // addresses tried per name
 
-// checkAddress resolves the relay's name and connects to its addresses.
+// checkAddress finds out how connections reach the relay.
 func (d *doctor) checkAddress(ctx context.Context) finding {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
 	if path, unix := strings.CutPrefix(d.Relay.String(), "unix:"); unix {
 		return d.connect(ctx, "unix", []string{path})
 	}
-	request := &http.Request{URL: d.Relay.Base}
-	if via, err := http.ProxyFromEnvironment(request); err == nil && via != nil {
-		return warn("connections go through the HTTP proxy "+quote(via.Redacted()),
+	switch proxy, err := d.Relay.Proxy(); {
+	case err != nil:
+		d.dead = "the proxy's variable cannot be used"
+		return fail(err.Error(), "correct the variable; to connect directly, unset it, or list the relay in NO_PROXY")
+	case proxy != "":
+		return warn("connections go through the HTTP proxy "+quote(proxy),
 			"the checks include that proxy; to connect directly, unset HTTP_PROXY and HTTPS_PROXY, or set NO_PROXY")
 	}
+	if warning := transport.ProxyWarning(d.Relay.Base); warning != "" {
+		seen, advice, _ := strings.Cut(warning, "; ")
+		return warn(seen, advice) // the next checks show whether either way leads to the relay
+	}
+	return d.connectByName(ctx)
+}
+
+// connectByName resolves the relay's name and connects to its addresses.
+func (d *doctor) connectByName(ctx context.Context) finding {
 	host, port := d.Relay.Base.Hostname(), d.Relay.Base.Port()
 	if port == "" {
 		port = client.DefaultPort(d.Relay.Base.Scheme)

@@ -150,6 +150,7 @@ func getAdmin(ctx context.Context, address, token string, roots *x509.CertPool) 
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}
 	response, err := client.Observe(transport).RoundTrip(request)
 	if err != nil {
+		transport.CloseIdleConnections() // also ends a stalled handshake
 		return nil, reason(err)
 	}
 	return response, nil

@@ -17,6 +17,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 const (
@@ -182,10 +184,11 @@ func (s *source) download(ctx context.Context, address string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: s.roots}, ForceAttemptHTTP2: true, DisableKeepAlives: true,
-	}
-	res, err := (&http.Client{Transport: transport, CheckRedirect: checkRedirect}).Do(req)
+	t := transport.UseProxy(&http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: s.roots}, ForceAttemptHTTP2: true, DisableKeepAlives: true,
+	})
+	defer t.CloseIdleConnections() // also ends a stalled handshake
+	res, err := (&http.Client{Transport: t, CheckRedirect: checkRedirect}).Do(req)
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
 		return nil, fmt.Errorf("%w; name a private authority with --ca-file or SLUICE_CA_FILE", errors.Unwrap(err))
 	}

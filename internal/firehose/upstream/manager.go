@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
@@ -93,13 +94,12 @@ func New(cfg Config) (*Manager, error) {
 		hosts: map[string]*host{}, byID: map[int64]*host{},
 		repos: newCache(cfg.RepoCount, cfg.DirtyCount),
 		client: &http.Client{
-			Transport: client.TunnelWebSockets(&http.Transport{
-				Proxy:               http.ProxyFromEnvironment,
+			Transport: client.TunnelWebSockets(transport.UseProxy(&http.Transport{
 				DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
 				TLSClientConfig:     &tls.Config{RootCAs: cfg.Roots},
 				TLSHandshakeTimeout: dialTimeout,
 				DisableKeepAlives:   true, // a refused upgrade leaves nothing open
-			}),
+			})),
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}

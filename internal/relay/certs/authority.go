@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/acme"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
 const (
@@ -26,16 +28,18 @@ const (
 
 // newHTTPClient keeps no connections, because requests come months apart.
 func newHTTPClient(roots *x509.CertPool) *http.Client {
-	next := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
-	return &http.Client{Transport: transport{next}, Timeout: requestTimeout}
+	next := transport.UseProxy(&http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: roots}, TLSHandshakeTimeout: requestTimeout, DisableKeepAlives: true,
+	})
+	return &http.Client{Transport: authorityTransport{next}, Timeout: requestTimeout}
 }
 
-// transport implements http.RoundTripper. It bounds a response, and turns its
+// authorityTransport implements http.RoundTripper. It bounds a response, and turns its
 // Retry-After into seconds, because package acme compares a date with our clock.
-type transport struct{ next http.RoundTripper }
+type authorityTransport struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
+func (t authorityTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := t.next.RoundTrip(request)
 	if err != nil {
 		return nil, err

@@ -99,6 +99,7 @@ var homes = func() map[string]home {
 		"github.com/fatih/color":                {code: []string{"internal/client", "internal/aep/aepclient/timeline", "internal/aep/aepclient/sessions", "internal/admin/doctor", "cmd/sluice"}},
 		"github.com/mattn/go-isatty":            {code: append([]string{"internal/client/cmdline"}, commands...)},
 		"golang.org/x/net/publicsuffix":         {code: []string{"internal/aep/push"}},
+		"golang.org/x/net/http/httpproxy":       {tests: []string{"engine/client/transport"}},
 		"golang.org/x/term":                     {code: []string{"internal/client/cmdline"}},
 		"github.com/schollz/progressbar/v3":     {code: commands},
 		"github.com/pelletier/go-toml/v2":       {code: []string{"internal/auth", "internal/adapter/install"}},

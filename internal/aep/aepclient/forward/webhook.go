@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
@@ -46,11 +47,11 @@ func NewWebhook(address, token, format string, roots *x509.CertPool) (*Webhook, 
 	if formats[format] == nil {
 		return nil, errors.New("the format is not one of json, slack, ntfy, discord")
 	}
-	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: attemptTimeout, IdleConnTimeout: attemptTimeout,
+	t := transport.UseProxy(&http.Transport{
+		TLSHandshakeTimeout: attemptTimeout, IdleConnTimeout: attemptTimeout,
 		TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true,
-	}
-	return &Webhook{Format: format, url: u, token: token, transport: transport}, nil
+	})
+	return &Webhook{Format: format, url: u, token: token, transport: t}, nil
 }
 
 // WithFile returns the same webhook, but each attempt reads the URL from a file,
