@@ -219,7 +219,7 @@ func (f *feed) writeLetter(s *sub, e *entry, o overdue, why letterCause) {
 		Original: aepws.AppendOriginal(nil, e.text, e.mode),
 	}
 	text := author.AppendDeadLettered(nil, aepws.Head{Now: f.w.Loop().Now(), TenantID: tenant}, &d)
-	f.h.storeLetter(aepwsstore.DeadLetter{
+	f.h.storeLetter(e, aepwsstore.DeadLetter{
 		Fleet: e.fleet, Tenant: tenant, ID: letterID(text), Original: e.id, OriginalSeq: e.number,
 		Subscription: d.SubscriptionID, Text: text,
 	})

@@ -1,10 +1,13 @@
 package aepwsserver
 
 import (
+	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // erasures knows up to when each erased fleet's events are hidden. Any goroutine.
@@ -27,6 +30,13 @@ func (r *erasures) add(fleet string, at time.Time) bool {
 	return true
 }
 
+// latest returns the time of a fleet's latest erasure, or 0.
+func (r *erasures) latest(fleet string) int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.millis[fleet]
+}
+
 // hide marks the events that are erased. Call it after adding them to the tail or the
 // cache, so that either this call or a concurrent HideFleet finds them.
 func (r *erasures) hide(events ...*entry) {
@@ -37,6 +47,38 @@ func (r *erasures) hide(events ...*entry) {
 			e.erased.Store(true)
 		}
 	}
+}
+
+// publisher is what the log's goroutine may know of a session in a named fleet.
+//
+// The log dates an event when it stores it, and an erasure goes by that date. So an event
+// that waits across an erasure would become the next owner's (R4422).
+type publisher struct {
+	// Immutable after construction.
+	s        *Surface
+	fleet    string
+	erasedAt int64 // the fleet's latest erasure when the session opened
+
+	// Atomic.
+	grant atomic.Pointer[auth.Grant] // as socket.grant
+}
+
+// newPublisher returns nil for the default fleet, which cannot be erased.
+func (s *Surface) newPublisher(g *auth.Grant) *publisher {
+	fleet := s.scopeOf(g).fleet
+	if fleet == "" {
+		return nil
+	}
+	p := &publisher{s: s, fleet: fleet, erasedAt: s.hub.erasures.latest(fleet)}
+	p.grant.Store(g)
+	return p
+}
+
+// isWithdrawn reports whether the session's waiting events must not be stored. A node of a
+// cluster may learn of an erasure late, but the revocation that precedes it is in its own file.
+func (p *publisher) isWithdrawn() bool {
+	isRevoked := errors.Is(p.s.tokens.Ended(p.grant.Load(), time.Time{}), auth.ErrRevoked)
+	return isRevoked || p.s.hub.erasures.latest(p.fleet) != p.erasedAt
 }
 
 // HideFleet ends a fleet's sockets, and stops delivering what it has stored up to a time,

@@ -71,6 +71,9 @@ func (k *socket) adopt(g *auth.Grant) bool {
 		return false
 	}
 	k.grant = g
+	if k.publisher != nil {
+		k.publisher.grant.Store(g)
+	}
 	return true
 }
 

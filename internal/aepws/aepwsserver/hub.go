@@ -140,9 +140,13 @@ func (h *hub) page(after int64, events int) ([]*entry, error) {
 	return list, nil
 }
 
-// storeLetter stores a dead letter, then announces it to all loops (B58).
-func (h *hub) storeLetter(d aepwsstore.DeadLetter) {
+// storeLetter stores the dead letter of an event, then announces it to all loops (B58).
+func (h *hub) storeLetter(original *entry, d aepwsstore.DeadLetter) {
 	frame := textFrame(d.Text)
+	d.IsWithdrawn = func() bool {
+		h.erasures.hide(original) // it may be in neither the tail nor the cache
+		return original.erased.Load()
+	}
 	h.store.DeadLetter(d, func(err error) {
 		if err != nil {
 			h.counts.lettersSkipped.Add(1)

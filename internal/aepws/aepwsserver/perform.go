@@ -166,6 +166,7 @@ func (k *socket) register(a *action) {
 		id = string(k.l.ids.AppendSession(nil, k.l.w.Loop().Now()))
 	}
 	k.owner = ownerOf(k.grant)
+	k.publisher = k.s.newPublisher(k.grant)
 	old, verdict := k.s.holders.open(sessionKey{k.owner, a.tenant, id}, a.credential, k)
 	if verdict == verdictReplaced && old != k {
 		old.l.w.Loop().PostOrLater(old.replaced)

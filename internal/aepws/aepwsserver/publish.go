@@ -74,6 +74,9 @@ func (k *socket) publish(e *aepws.Envelope) {
 		Text:   aepws.StoredForm(make([]byte, 0, e.StoredBytes()), e),
 		Digest: e.Digest(), ExpiresAt: e.ExpiresAt, Mode: uint8(e.Mode),
 	}}
+	if k.publisher != nil {
+		p.event.IsWithdrawn = k.publisher.isWithdrawn
+	}
 	if len(e.CorrelationID) > 0 {
 		p.correlation = append([]byte(nil), e.CorrelationID...)
 	}
@@ -228,10 +231,11 @@ func (k *socket) answer(p *publication) []byte {
 	}
 	k.s.counts.rejected.Add(1)
 	x := aepws.Error{Code: aepws.InternalError, Message: k.s.storeFaultText(p)}
+	isFault := !errors.Is(p.err, aepwsstore.ErrStopped) && !errors.Is(p.err, aepwsstore.ErrWithdrawn)
 	if errors.Is(p.err, aepwsstore.ErrDuplicateID) {
 		k.logReusedID(&p.event)
 		x = aepws.Error{Code: aepws.InvalidEnvelope, Message: "a different event already has this id", Reason: aepws.ReasonDuplicateID}
-	} else if now := l.w.Loop().Now(); !errors.Is(p.err, aepwsstore.ErrStopped) && now.Sub(l.failedAt) >= failureLog {
+	} else if now := l.w.Loop().Now(); isFault && now.Sub(l.failedAt) >= failureLog {
 		l.failedAt = now
 		k.s.parts.Log.Error("aepws events are not stored", "error", p.err)
 	}

@@ -37,6 +37,7 @@ type socket struct {
 	// Owned by the loop.
 	machine      session
 	grant        *auth.Grant   // of the token accepted last; never nil once READY
+	publisher    *publisher    // nil unless the session is in a named fleet
 	check        *tokenCheck   // nil unless a token is being verified
 	owner        string        // of the session in the directory
 	subscribed   subscriptions // managed by the feed

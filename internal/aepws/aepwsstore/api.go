@@ -31,6 +31,8 @@ var (
 	ErrInvalid = errors.New("event log: invalid value")
 	// ErrEvicted: retention has deleted a requested event (B60, B62).
 	ErrEvicted = errors.New("event log: the event is no longer retained")
+	// ErrWithdrawn: see Event.IsWithdrawn. Nothing was stored.
+	ErrWithdrawn = errors.New("event log: withdrawn while it waited")
 	// ErrStopped: the log is closed.
 	ErrStopped = errors.New("event log: closed")
 )
@@ -67,6 +69,10 @@ type Event struct {
 	ExpiresAt time.Time
 	// Mode is the delivery mode that the publisher asked for, opaque here.
 	Mode uint8
+	// IsWithdrawn, unless nil, reports whether the event must no longer be stored. The
+	// writer's goroutine asks once the transaction has its time. So an event is either
+	// refused, or dated before whatever withdraws it, as EraseFleet needs.
+	IsWithdrawn func() bool
 }
 
 // Stored is an event that has a number.
@@ -98,6 +104,8 @@ type DeadLetter struct {
 	Subscription string
 	// Text is the whole event, opaque here; as Event.Text.
 	Text []byte
+	// IsWithdrawn is as Event.IsWithdrawn.
+	IsWithdrawn func() bool
 }
 
 // StoredDeadLetter is a dead letter with its number. Dead letters are numbered

@@ -19,11 +19,14 @@ const maxFoundRows = 1 << 16
 // No tenant contains fleetMark, so a fleet's rows lie between its prefix, and its prefix
 // followed by that byte.
 const (
-	ofFleet           = " WHERE tenant >= ? AND tenant < ? AND stored_at <= ? LIMIT ?"
-	selectFleetEvents = "SELECT seq FROM events" + ofFleet
-	selectFleetDead   = "SELECT number FROM dead_letters" + ofFleet
-	selectEventBytes  = "SELECT bytes FROM events WHERE seq = ?"
-	selectDeadBytes   = "SELECT bytes FROM dead_letters WHERE number = ?"
+	ofFleet           = " WHERE tenant >= ? AND tenant < ?"
+	selectFleetEvents = "SELECT seq FROM events" + ofFleet + " AND stored_at <= ? LIMIT ?"
+	// A dead letter holds its event's text. If this node learned of the erasure late, the letter
+	// may be later than the erasure, but its event has been blanked (R4422).
+	selectFleetDead = "SELECT number FROM dead_letters" + ofFleet + ` AND (stored_at <= ? OR
+		EXISTS (SELECT 1 FROM events WHERE seq = original_seq AND length(text) = 0)) LIMIT ?`
+	selectEventBytes = "SELECT bytes FROM events WHERE seq = ?"
+	selectDeadBytes  = "SELECT bytes FROM dead_letters WHERE number = ?"
 	// The row stays, because numbers are dense. It has expired, so no release delivers it.
 	blankEvent = `UPDATE events SET bytes = ?, tenant = ?, expires_at = 1, digest = zeroblob(32),
 		source = x'', event_id = CAST(seq AS BLOB), type = x'', text = x'' WHERE seq = ?`
@@ -61,7 +64,7 @@ func (l *Log) HoldsFleet(fleet string, until time.Time) (bool, error) {
 	return false, nil
 }
 
-// fleetArgs returns the arguments of ofFleet.
+// fleetArgs returns the arguments of selectFleetEvents and selectFleetDead.
 func fleetArgs(fleet string, until time.Time, limit int) []any {
 	prefix := tenantColumn(fleet, "")
 	return []any{prefix, slices.Concat(prefix, []byte(fleetMark)), until.UnixMilli(), limit}

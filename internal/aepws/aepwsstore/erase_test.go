@@ -3,6 +3,7 @@ package aepwsstore
 import (
 	"bytes"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -67,5 +68,29 @@ func TestRepeatingAnErasureRemovesTheOldPagesThatAKillHasLeft(t *testing.T) {
 		if content, err := os.ReadFile(path); err != nil || bytes.Contains(content, []byte(e.ID)) {
 			t.Errorf("%s still has the event, or cannot be read: %v", path, err)
 		}
+	}
+}
+
+// A node that was cut off learns of an erasure late. A reader of all fleets may have given up
+// on one of the fleet's events in between.
+//
+// Covers R4422.
+func TestADeadLetterGoesWithItsErasedEvent(t *testing.T) {
+	var elapsed atomic.Int64
+	l := fresh(t, func(c *Config) { c.Now = func() time.Time { return at.Add(time.Duration(elapsed.Load())) } })
+	former, next := ev("former"), ev("next")
+	former.Fleet, next.Fleet = "a", "a"
+	numbers := map[string]int64{"former": add(t, l, former)}
+	elapsed.Store(int64(time.Minute))
+	numbers["next"] = add(t, l, next)
+	for id, seq := range numbers {
+		done := make(chan error, 1)
+		l.DeadLetter(DeadLetter{Fleet: "a", ID: "d", Original: id, OriginalSeq: seq, Text: []byte(id)}, func(err error) { done <- err })
+		wantErr(t, "dead letter", <-done, nil)
+	}
+
+	wantErr(t, "erasing", l.EraseFleet("a", at), nil)
+	if letters, err := l.DeadLetters(10); err != nil || len(letters) != 1 || letters[0].Original != "next" {
+		t.Errorf("got the dead letters %+v, %v; want only the next owner's", letters, err)
 	}
 }

@@ -25,7 +25,7 @@ func (l *Log) Failure() error {
 // noteFailure records err, from a write of the given size, if it is the
 // database's fault.
 func (w *writer) noteFailure(err error, bytes int64) {
-	if err == nil || errors.Is(err, ErrDuplicateID) || errors.Is(err, ErrStopped) {
+	if err == nil || isRefusal(err) || errors.Is(err, ErrStopped) {
 		return
 	}
 	failure := err // a copy, so that only failures allocate

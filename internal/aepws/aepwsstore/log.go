@@ -88,8 +88,8 @@ func exists(path string) (bool, error) {
 // ErrInvalid, ErrStopped and ErrBusy for a full queue are reported before
 // Append returns. Otherwise the log takes ownership of the event's text, and
 // done runs on the writer's goroutine: after the commit (AEPWSSTORE-1), or with
-// ErrDuplicateID, ErrDiskFull, ErrBusy, ErrTakenAway, ErrStopped or a file
-// system error. Append takes only a short lock.
+// ErrDuplicateID, ErrWithdrawn, ErrDiskFull, ErrBusy, ErrTakenAway, ErrStopped or
+// a file system error. Append takes only a short lock.
 func (l *Log) Append(e Event, done func(Result, error)) {
 	err := e.check()
 	if err == nil {

@@ -46,6 +46,9 @@ func (a *appendRequest) bytes() int64 { return a.event.charge() }
 // duplicates, even within the group (AEPWSSTORE-6).
 func (a *appendRequest) apply(w *writer) error {
 	a.result = Result{}
+	if a.event.IsWithdrawn != nil && a.event.IsWithdrawn() {
+		return ErrWithdrawn
+	}
 	if w.cur.last >= MaxSeq {
 		return fmt.Errorf("event log: no number is left after %d", w.cur.last)
 	}
@@ -113,6 +116,9 @@ func (d *deadRequest) bytes() int64     { return d.letter.charge() }
 func (d *deadRequest) answer(err error) { d.done(err) }
 
 func (d *deadRequest) apply(w *writer) error {
+	if d.letter.IsWithdrawn != nil && d.letter.IsWithdrawn() {
+		return ErrWithdrawn
+	}
 	l, charge := &d.letter, d.letter.charge()
 	number := w.cur.deadLast + 1
 	err := w.db.Writer.Exec(insertDead, number, charge, w.now, tenantColumn(l.Fleet, l.Tenant), []byte(l.ID),

@@ -64,7 +64,7 @@ func (c *counts) publish(n *counters) { c.dead.Store(n.dead) }
 
 func (c *counts) failure(err error) {
 	switch {
-	case err == nil, errors.Is(err, ErrStopped), errors.Is(err, ErrInvalid), errors.Is(err, ErrEvicted):
+	case err == nil, errors.Is(err, ErrStopped), errors.Is(err, ErrInvalid), errors.Is(err, ErrEvicted), errors.Is(err, ErrWithdrawn):
 	case errors.Is(err, ErrDuplicateID):
 		c.conflicts.Add(1)
 	case errors.Is(err, ErrBusy):

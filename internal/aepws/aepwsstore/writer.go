@@ -110,10 +110,15 @@ func (w *writer) await(idle bool) {
 }
 
 // Apply implements sqldb.Store. Requests have no savepoints, so every error but a
-// conflict spoils the transaction.
+// refusal spoils the transaction.
 func (w *writer) Apply(r request) sqldb.Outcome {
 	err := r.apply(w)
-	return sqldb.Outcome{Err: err, Spoiled: err != nil && !errors.Is(err, ErrDuplicateID)}
+	return sqldb.Outcome{Err: err, Spoiled: err != nil && !isRefusal(err)}
+}
+
+// isRefusal reports whether an error concerns only its request, which has changed nothing.
+func isRefusal(err error) bool {
+	return errors.Is(err, ErrDuplicateID) || errors.Is(err, ErrWithdrawn)
 }
 
 // Answer implements sqldb.Store.
