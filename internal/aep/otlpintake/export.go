@@ -175,7 +175,7 @@ func (e *Export) mapBatch(slot *share.Turn, memory *otlp.Memory) ([]otlp.Event, 
 	if most := e.MaxEvents; result.Mapped > most {
 		return nil, &Refusal{Status: 413, Reason: fmt.Sprintf("the export has more than %d records about agents (AEP_MAX_BATCH); send smaller batches", most)}
 	}
-	e.intake.noteUse(e.Grant, e.Worker.Loop().Now(), e.Signal, result)
+	e.intake.noteUse(e.Fleet, e.Grant, e.Worker.Loop().Now(), e.Signal, result)
 	e.counts = Counts{Mapped: int64(result.Mapped), Dropped: int64(result.Dropped), Rejected: int64(result.Rejected)}
 	e.reason = result.Message
 	return result.Events, nil

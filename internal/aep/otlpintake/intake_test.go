@@ -76,7 +76,7 @@ func TestUselessExportsAreReportedRarely(t *testing.T) {
 	f := func(grant string, signal otlp.Signal, result otlp.Result, want bool) {
 		t.Helper()
 		now = now.Add(time.Second)
-		if u, due := in.uses.add(&auth.Grant{Name: grant}, now, signal, result); due != want {
+		if u, due := in.uses.add(nil, &auth.Grant{Name: grant}, now, signal, result); due != want {
 			t.Errorf("%s: a log line is due: %v, with %+v", grant, due, u)
 		}
 	}

@@ -132,7 +132,7 @@ func (e *request) End(x *serve.Exchange) {
 	case err != nil: // while the body arrived
 		e.refuse(&Refusal{Status: 401, Reason: err.Error()})
 	case e.signal == otlp.Metrics:
-		e.intake.noteUse(e.Grant, e.Worker.Loop().Now(), e.signal, otlp.Result{})
+		e.intake.noteUse(nil, e.Grant, e.Worker.Loop().Now(), e.signal, otlp.Result{})
 		e.answer(nil, 0, "")
 	default:
 		counted := min(e.size, largeExportBytes)

@@ -46,9 +46,10 @@ type uses struct {
 	fleets map[string]map[string]*use // by fleet and grant; guarded by mu
 }
 
-// noteUse records what an export was good for, and logs if its grant has had no use yet.
-func (t *Intake) noteUse(g *auth.Grant, now time.Time, signal otlp.Signal, result otlp.Result) {
-	u, due := t.uses.add(g, now, signal, result)
+// noteUse records what an export was good for, and logs if its grant has had no use yet. f is
+// the fleet that the export began in, or nil for metrics.
+func (t *Intake) noteUse(f *hub.Fleet, g *auth.Grant, now time.Time, signal otlp.Signal, result otlp.Result) {
+	u, due := t.uses.add(f, g, now, signal, result)
 	if !due {
 		return
 	}
@@ -59,13 +60,16 @@ func (t *Intake) noteUse(g *auth.Grant, now time.Time, signal otlp.Signal, resul
 }
 
 // add reports whether a log line about the grant is due.
-func (s *uses) add(g *auth.Grant, now time.Time, signal otlp.Signal, result otlp.Result) (_ Unused, due bool) {
+func (s *uses) add(f *hub.Fleet, g *auth.Grant, now time.Time, signal otlp.Signal, result otlp.Result) (_ Unused, due bool) {
 	records := result.Mapped + result.Dropped + result.Rejected
 	if records == 0 && signal != otlp.Metrics {
 		return Unused{}, false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if f != nil && f.Erased() { // the entry would be listed under the name's next owner
+		return Unused{}, false
+	}
 	u := s.ofLocked(g)
 	u.Last = now
 	if u.useful || result.Mapped > 0 {

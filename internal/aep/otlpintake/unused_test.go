@@ -26,7 +26,7 @@ func TestExportersOfAThousandFleetsShareOneBudget(t *testing.T) {
 	in := New(h, nil)
 	export := func(fleet string, grant int) {
 		g := &auth.Grant{Fleet: h.StoredFleet(fleet).Name, Name: strconv.Itoa(grant)}
-		in.uses.add(g, time.Unix(int64(grant), 0), otlp.Metrics, otlp.Result{})
+		in.uses.add(nil, g, time.Unix(int64(grant), 0), otlp.Metrics, otlp.Result{})
 	}
 	export("modest", 0)
 	for fleet := range 1000 {
