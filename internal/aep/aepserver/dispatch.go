@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"net/netip"
+	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/control"
@@ -25,6 +26,7 @@ type dispatch struct {
 	grant  *auth.Grant
 	ev     *aep.Event
 	client netip.Addr
+	fleets []*hub.Fleet // that the sender could reach when the command came
 	target control.Claimants
 	why    control.Refusal // no target, or one that does not support the command
 	waited bool
@@ -43,6 +45,7 @@ func (k *socket) onCommand(ev *aep.Event, msg []byte, denied hub.Denial) {
 		return
 	}
 	d.Frame = entry.TextFrame(msg)
+	d.fleets = k.s.hub.FleetsOf(d.grant)
 	switch {
 	case !k.s.router.InCluster():
 		d.audit(k.s.router.FindClaimants(d.grant, d.Command))
@@ -76,11 +79,24 @@ func (d *dispatch) audit(found control.Claimants) {
 		d.reject(d.why)
 		return
 	}
+	if d.hasOutlivedFleet() {
+		d.reject(targetErased)
+		return
+	}
 	f := s.hub.StoredFleet(found.Fleet)
 	d.ev = f.Stamp(&d.k.w.scanner, d.grant, d.ev)
 	if s.store.SubmitOne(store.Submission{Worker: d.k.w.Worker, Fleet: f, From: d, Sender: d.k, Ahead: true}, d.ev) != store.Finished {
 		d.wait()
 	}
+}
+
+var targetErased = control.Refusal{Code: aep.CodeNoRoute, Detail: "the target's fleet was erased"}
+
+// hasOutlivedFleet reports whether the target's fleet was erased while the command waited. The
+// target has only the fleet's name, which may be the next owner's by now (R4423).
+func (d *dispatch) hasOutlivedFleet() bool {
+	isErasedTarget := func(f *hub.Fleet) bool { return f.Name == d.target.Fleet && f.Erased() }
+	return d.k.fleet.Erased() || slices.ContainsFunc(d.fleets, isErasedTarget)
 }
 
 // OnStored implements store.Submitter. It forwards the command, even if the sender has
@@ -113,13 +129,15 @@ func (d *dispatch) OnStored(_ *aep.Event, err error) {
 }
 
 // recheck runs after the command has waited for other nodes or for the store. It refuses the
-// command if the sender's token has expired or been revoked, or if the session no longer has a
-// valid claimant (the connection that receives its commands) on this node. If the claimant is
-// on another node, that node checks its own claims.
+// command if the sender's token has expired or been revoked, if the fleet was erased, or if the
+// session no longer has a valid claimant (the connection that receives its commands) on this
+// node. If the claimant is on another node, that node checks its own claims.
 func (d *dispatch) recheck() {
 	s := d.k.s
 	if err := s.cfg.Auth.Ended(d.grant, d.k.w.Loop().Now()); err != nil {
 		d.why = control.Refusal{Code: aep.CodeUnauthorized, Detail: err.Error()}
+	} else if d.hasOutlivedFleet() {
+		d.why = targetErased
 	} else if d.why.Code == "" && !d.target.IsRemote() {
 		var found control.Claimants
 		found, d.why = s.router.ConfirmClaimant(d.grant, d.Command, d.target.Fleet)

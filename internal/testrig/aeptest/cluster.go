@@ -23,6 +23,8 @@ type Node struct {
 	Dead         atomic.Bool  // it is listed, but nothing receives its requests
 	Delay        atomic.Int64 // of the requests that it receives
 	Asked        atomic.Int64 // requests that it has received
+
+	held atomic.Pointer[chan struct{}] // see HoldAnswers
 }
 
 func (n *Node) Serve(handle func([]byte, func([]byte))) { n.handle = handle }
@@ -44,6 +46,9 @@ func (n *Node) Ask(id string, request []byte) ([]byte, error) {
 	answer := make(chan []byte, 1)
 	time.Sleep(time.Duration(n.Nodes[id].Delay.Load()))
 	n.Nodes[id].handle(request, func(data []byte) { answer <- data })
+	if held := n.Nodes[id].held.Load(); held != nil {
+		<-*held
+	}
 	if n.Nodes[id].Mute.Load() {
 		return nil, fmt.Errorf("node %s did not answer", id)
 	}
@@ -98,6 +103,13 @@ func (c *Cluster) Pass(d time.Duration) {
 			n.Pass(step)
 		}
 	}
+}
+
+// HoldAnswers keeps a node's answers on their way until release is called.
+func (c *Cluster) HoldAnswers(n *Node) (release func()) {
+	held := make(chan struct{})
+	n.held.Store(&held)
+	return func() { close(held) }
 }
 
 // Claimant connects an agent that claims a session in its hello.
