@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/testrig/pushtest"
 )
 
 // markErased gives the fleet blue a time of erasure in the access file: now.
@@ -59,4 +61,42 @@ func TestDevicesThatAreReadLateWithholdTheirFleet(t *testing.T) {
 			t.Errorf("got %v, want %v", err, auth.ErrWithheld)
 		}
 	})
+}
+
+// The operator's device sees all fleets, and so outlasts the erasure.
+//
+// Covers R4421.
+func TestNewsThatWaitsEndsWithItsFleet(t *testing.T) {
+	for name, wait := range map[string]time.Duration{"in the inbox": 0, "in a queue": time.Second, "for a retry": 20 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				former, operator := w.device("blue"), w.device("plain")
+				former.AnswerWith(answer(503))
+				operator.AnswerWith(answer(503))
+				w.emitIn("blue", question("job"))
+				pass(wait)
+				for _, d := range []*pushtest.Device{former, operator} {
+					d.Take()
+					d.AnswerWith(nil)
+				}
+
+				at := time.Now()
+				w.hub.EraseFleet("blue", at, func(*hub.Fleet) {})
+				w.check(w.EraseFleet("blue", at)())
+				pass(time.Millisecond)
+				next := w.device("blue")
+				pass(long)
+				w.want(former)
+				w.want(operator)
+				w.want(next)
+
+				w.emitIn("blue", question("job"))
+				pass(long)
+				w.want(former)
+				if len(next.Take()) != 1 || len(operator.Take()) != 1 {
+					t.Error("the next owner's question was not announced once to each device")
+				}
+			})
+		})
+	}
 }

@@ -1,7 +1,10 @@
 package erasing
 
 import (
+	"bufio"
+	"fmt"
 	"net"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -9,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/natstest"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // link carries a node's connections to NATS. While it is locked, their bytes wait.
@@ -70,7 +74,7 @@ func startLinkedNodes(t *testing.T) (good, lonely *node, l *link) {
 }
 
 // Covers R3920, R3921, R3924.
-func TestANodeThatIsCutOffWithholdsUntilItHasTheErasure(t *testing.T) {
+func TestANodeThatIsCutOffWithholdsUntilItHasTheErasureInCluster(t *testing.T) {
 	t.Parallel()
 	good, lonely, l := startLinkedNodes(t)
 	lonely.publish("acme", formerMark)
@@ -98,7 +102,7 @@ func TestANodeThatIsCutOffWithholdsUntilItHasTheErasure(t *testing.T) {
 // The node holds nothing when it checks, and gets the former customer's events afterwards.
 //
 // Covers R3922.
-func TestLateEventsDoNotReachTheNextOwner(t *testing.T) {
+func TestLateEventsDoNotReachTheNextOwnerInCluster(t *testing.T) {
 	t.Parallel()
 	good, lonely, l := startLinkedNodes(t)
 	heal := l.cut(t)
@@ -120,4 +124,56 @@ func TestLateEventsDoNotReachTheNextOwner(t *testing.T) {
 	}
 	lonely.awaitServed()
 	lonely.wantMarks("acme")
+}
+
+// startExport sends a span of the former customer, once the node has accepted the request's head.
+func (n *node) startExport(id int) (answer *bufio.Reader) {
+	n.t.Helper()
+	conn, err := net.Dial("tcp", n.Addr)
+	fixture.NoError(n.t, err)
+	n.t.Cleanup(func() { _ = conn.Close() })
+	body := relaytest.Traces(relaytest.ChatSpan(formerMark, id))
+	_, err = fmt.Fprintf(conn, "POST /v1/traces HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nExpect: 100-continue\r\n"+
+		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n", token("acme"), len(body))
+	fixture.NoError(n.t, err)
+	answer = bufio.NewReader(conn)
+	wantStatus(n.t, answer, 100)
+	_, err = fmt.Fprint(conn, body)
+	fixture.NoError(n.t, err)
+	return answer
+}
+
+func wantStatus(t *testing.T, answer *bufio.Reader, status int) {
+	t.Helper()
+	r, err := http.ReadResponse(answer, nil)
+	fixture.NoError(t, err)
+	if r.StatusCode != status {
+		t.Fatalf("got %s, want %d", r.Status, status)
+	}
+}
+
+// The node has totals that it has not saved. One export waits for the history, and another
+// for the first one's turn.
+//
+// Covers R3545, R4421.
+func TestExportsAndTotalsOfACutOffNodeDoNotReachTheNextOwnerInCluster(t *testing.T) {
+	t.Parallel()
+	good, lonely, l := startLinkedNodes(t)
+	lonely.publish("acme", formerMark)
+	heal := l.cut(t)
+	exports := []*bufio.Reader{lonely.startExport(1), lonely.startExport(2)}
+	good.eraseAt()
+	good.publish("acme", nextMark)
+
+	heal()
+	for _, answer := range exports {
+		wantStatus(t, answer, 503)
+	}
+	poll.Until(t, "the next customer's sessions", func() bool {
+		return strings.Contains(string(lonely.do("acme", "GET /sessions", "").Body), nextMark+"-session")
+	})
+	lonely.wantMarks("acme", nextMark)
+	fixture.NoError(t, lonely.Stop()) // it saves what it has
+	lonely.start(program).wantMarks("acme", nextMark)
+	good.wantMarks("acme", nextMark)
 }
