@@ -25,6 +25,12 @@ func TestParsersWithRandomInput(t *testing.T) {
 	runNode(t, "testdata/parsers.mjs", seed)
 }
 
+// Covers R4095.
+func TestOnlyDataFramesEndASilence(t *testing.T) {
+	seed := strconv.Itoa(rand.IntN(1<<30) + 1)
+	runNode(t, "testdata/frames.mjs", seed)
+}
+
 func TestAFollowDoesNotKeepLongIDs(t *testing.T) {
 	runNode(t, "--expose-gc", "testdata/longids.mjs")
 }
