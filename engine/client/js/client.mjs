@@ -391,26 +391,100 @@ function isExempt(list, host, port) {
 /** Returns a URL's host and port as a socket takes them. @param {URL} url */
 const endpointOf = ({ hostname, port, protocol }) => ({ host: hostname.replace(/[[\]]/g, ""), port: Number(port) || (protocol === "https:" ? 443 : 80) });
 
+/** Reports whether a host, as URL spells it, means this machine. That is wider than isLoopback, which lets a token travel unencrypted. @param {string} host */
+const isLocal = (host) => /^((.+\.)?localhost\.?|127(\.\d+){3}|0\.0\.0\.0|::1?|::ffff:(7f\w\w:\w+|0:0))$/.test(host);
+
+/** Reports whether no proxy applies to the relay, whichever the environment names. @param {string} address */
+function skipsProxies(address) {
+	if (!runtime) return false;
+	const { host, port } = endpointOf(new URL(address));
+	return isLocal(host) || isExempt(runtime.env.no_proxy || runtime.env.NO_PROXY || "", host, port);
+}
+
+/** The options of a direct request or socket. Without them, Bun would send even a request for loopback to HTTP_PROXY. */
+const directRoute = { proxy: false };
+
+/**
+ * Returns the dispatcher behind Node's fetch and WebSocket, which may come from any copy of undici in the program.
+ * Version 8 has a new interface and a new key. Under the old key it leaves a wrapper, which an older Node needs around each of its dispatchers.
+ * @returns {{dispatcher: any, Wrapper?: any}}
+ */
+function globalDispatcher() {
+	void globalThis.Response; // loads Node's own undici
+	const [old, current] = [1, 2].map((version) => /** @type {any} */ (globalThis)[Symbol.for(`undici.globalDispatcher.${version}`)]);
+	if (parseInt(runtime?.versions.undici ?? "") >= 8) return { dispatcher: current };
+	return old?.constructor?.name.includes("Dispatcher1Wrapper") ? { dispatcher: current, Wrapper: old.constructor } : { dispatcher: old };
+}
+
+/**
+ * Has an Agent of undici connect, with the lookup and the other settings that the program has given it, and withdraws the request before it is written.
+ * @param {any} agent @param {URL} relay @param {(hasOpened: boolean) => void} settle
+ * @returns {import("node:net").Socket[]} those that the Agent has begun to open, if Node shows them
+ */
+function connectThrough(agent, relay, settle) {
+	/** @param {(reason: Error) => void} abort */
+	const start = (abort) => {
+		settle(true);
+		abort(new Error("only the connection was needed"));
+	};
+	// Only a network's error leads to the proxy. Any other, such as a refused certificate, is for the real request to report.
+	const fail = (/** @type {any} */ error) => settle(!/^(E(?!RR_)[A-Z_]+|UND_ERR_CONNECT_TIMEOUT)$/.test(error?.code));
+	const handler = {
+		onRequestStart: (/** @type {any} */ controller) => start((reason) => controller.abort(reason)),
+		onResponseError: (/** @type {unknown} */ _, /** @type {unknown} */ error) => fail(error),
+		onResponseStart() {}, onResponseData() {}, onResponseEnd() {},
+		// The interface of undici 6.
+		onConnect: start, onError: fail, onHeaders() {}, onData() {}, onComplete() {},
+	};
+	/** @type {import("node:net").Socket[]} */
+	const sockets = [];
+	const collect = (/** @type {any} */ { socket }) => sockets.push(socket);
+	const created = /** @type {NodeJS.Process} */ (runtime).getBuiltinModule("node:diagnostics_channel").channel("net.client.socket");
+	created.subscribe(collect);
+	try {
+		agent.dispatch({ origin: relay.origin, path: healthPath(relay), method: "GET", headers: {} }, handler);
+	} finally {
+		created.unsubscribe(collect);
+	}
+	return sockets;
+}
+
+/** @param {URL} relay */
+const healthPath = ({ pathname }) => `${pathname.replace(/\/$/, "")}/healthz`;
+
+/** Fails unless a response to /healthz is the relay's (R50). @param {number | undefined} status @param {AsyncIterable<Uint8Array> | null} body */
+async function demandHealth(status, body) {
+	let text = "";
+	for await (const chunk of body ?? []) {
+		text += Buffer.from(chunk).toString();
+		if (text.length > 4096) break;
+	}
+	if (status !== 200 || parse(text)?.ok !== true) throw new Error(`the answer to /healthz, with the status ${status}, is not the relay's`);
+}
+
+/** The milliseconds that a direct connection has to open, at first. */
+const firstPatience = 2000;
+
 /** The proxy that the environment names for the relay. It is used only where no direct connection opens. */
 class Detour {
 	#node = /** @type {NodeJS.Process} */ (runtime);
-	#patience = 2000;
-	/** @type {Promise<Json> | undefined} kept until something fails */
-	#choice;
+	#isBun = "Bun" in globalThis;
+	#patience = firstPatience;
+	/** @type {Promise<boolean> | undefined} whether a direct connection opens; kept until something fails */
+	#isDirect;
 	/** @type {unknown} */
 	#dispatcher;
 	isUsed = false;
 
 	/** @param {string} address the relay's */
 	static find(address) {
-		if (!runtime || isLoopback(address)) return undefined;
+		if (!runtime) return undefined;
 		const { env } = runtime;
 		const relay = new URL(address);
 		const given = relay.protocol === "https:" ? env.https_proxy || env.HTTPS_PROXY : env.http_proxy || env.HTTP_PROXY;
-		const { host, port } = endpointOf(relay);
-		if (!given || isExempt(env.no_proxy || env.NO_PROXY || "", host, port)) return undefined;
+		if (!given) return undefined;
 		// Unescaped, these characters would turn a part of the password into the host.
-		const escaped = given.trim().replace(/^(\w+:\/\/)?(.*@)?/, (_, scheme = "http://", login = "") => scheme + login.replace(/[/\\?#]/g, encodeURIComponent));
+		const escaped = given.trim().replace(/^(\w+:\/\/)?(.*@)?/s, (_, scheme = "http://", login = "") => scheme + login.replace(/[/\\?#]/g, encodeURIComponent));
 		return /^https?:/i.test(escaped) && URL.canParse(escaped) ? new Detour(new URL(escaped), relay) : undefined;
 	}
 
@@ -421,51 +495,90 @@ class Detour {
 		this.name = `${proxy.hostname}:${endpointOf(proxy).port}`;
 	}
 
-	/** Returns the options that choose the way of a request or a socket. @param {"fetch" | "socket"} use @returns {Promise<Json>} */
-	async route(use) {
-		const isBun = "Bun" in globalThis;
-		this.isUsed ||= isBun && use === "fetch"; // Bun's fetch obeys the variables by itself
-		if (isBun && use === "fetch") return {};
-		this.#choice ??= this.#choose(isBun);
-		return this.#choice;
+	/** Returns the options that choose the way of one request or socket. @param {"fetch" | "socket"} use @param {AbortSignal} signal @returns {Promise<Json>} */
+	async route(use, signal) {
+		const isPlain = this.relay.protocol === "http:";
+		const isBunsFetch = this.#isBun && use === "fetch";
+		if (isBunsFetch && !isPlain) {
+			this.isUsed = true; // it obeys the variables by itself
+			return {};
+		}
+		// Node's dispatcher is an Agent unless the program, or NODE_USE_ENV_PROXY, has chosen a way of its own.
+		const kind = this.#isBun ? "Agent" : globalDispatcher().dispatcher?.constructor?.name;
+		if (kind !== "Agent") {
+			this.isUsed = kind === "EnvHttpProxyAgent";
+			return {};
+		}
+
+		this.#isDirect ??= this.#opensDirectly();
+		this.isUsed = !await this.#isDirect;
+		if (!this.isUsed) return directRoute;
+		if (!isPlain) return this.#proxyRoute();
+
+		// The proxy would read the token, and a relay that restarts refuses connections just as a firewall does.
+		// So the relay must be up, and then still be out of direct reach. That holds for this one request or socket.
+		this.forget();
+		signal.throwIfAborted();
+		await withChild(signal, (child) => within(isBunsFetch ? this.#probeByFetch(child) : this.#probeByTunnel(child), 10_000, child, "the request for /healthz"));
+		this.#patience = firstPatience;
+		this.isUsed = !await this.#opensDirectly();
+		this.#patience = firstPatience; // or each request behind a silent firewall would wait longer
+		return this.isUsed ? this.#proxyRoute() : directRoute;
 	}
 
 	forget() {
-		this.#choice = undefined;
+		this.#isDirect = undefined;
 	}
 
-	/** @param {boolean} isBun */
-	async #choose(isBun) {
-		this.isUsed = false;
-		// Node's dispatcher is an Agent unless the program, or NODE_USE_ENV_PROXY, has chosen a way of its own.
-		void globalThis.Response; // loads it
-		const Agent = /** @type {any} */ (globalThis)[Symbol.for("undici.globalDispatcher.1")]?.constructor;
-		if (!isBun && Agent?.name !== "Agent") {
-			this.isUsed = Agent?.name === "EnvHttpProxyAgent";
-			return {};
+	#proxyRoute() {
+		if (this.#isBun) return { proxy: this.proxy.href };
+		if (!this.#dispatcher) {
+			const { dispatcher: { constructor: Agent }, Wrapper } = globalDispatcher();
+			const agent = new Agent({
+				connect: (/** @type {unknown} */ _, /** @type {Function} */ done) => void this.#tunnel().then((socket) => done(null, socket), (error) => done(error, null)),
+			});
+			this.#dispatcher = Wrapper ? new Wrapper(agent) : agent;
 		}
-		if (await this.#opensDirectly()) return {};
-		this.isUsed = true;
-		if (isBun) return { proxy: this.proxy.href };
-		this.#dispatcher ??= new Agent({
-			connect: (/** @type {unknown} */ _, /** @type {Function} */ done) => void this.#tunnel().then((socket) => done(null, socket), (error) => done(error, null)),
-		});
 		return { dispatcher: this.#dispatcher };
 	}
 
-	/** @returns {Promise<boolean>} */
-	#opensDirectly() {
+	/** Reports whether a direct connection opens. It sends no request, so none can reach the relay twice. @returns {Promise<boolean>} */
+	async #opensDirectly() {
 		const result = deferred();
-		const socket = this.#node.getBuiltinModule("node:net").connect(endpointOf(this.relay));
-		socket.on("connect", () => result.resolve(true)).on("error", () => result.resolve(false));
+		const sockets = this.#isBun
+			? [this.#node.getBuiltinModule("node:net").connect(endpointOf(this.relay)).on("error", () => result.resolve(false))]
+			: connectThrough(globalDispatcher().dispatcher, this.relay, result.resolve);
+		for (const socket of sockets) socket.on("connect", () => result.resolve(true));
 		const deadline = new Deadline(this.#patience, () => {
 			this.#patience = Math.min(2 * this.#patience, 8000); // the direct way may only be slow
 			result.resolve(false);
 		});
-		return result.promise.finally(() => deadline.clear()).finally(() => socket.destroy());
+		const hasOpened = await result.promise;
+		deadline.clear();
+		if (this.#isBun) sockets[0].destroy();
+		// An Agent would go on connecting, and keep the process alive. It notices only an end with an error.
+		else if (!hasOpened) sockets.forEach((socket) => socket.destroy(Object.assign(new Error("no connection opens"), { code: "ETIMEDOUT" })));
+		return hasOpened;
 	}
 
-	/** Opens a connection to the relay with CONNECT, for Node. */
+	/** Fails unless the relay answers through a tunnel. It sends no token. @param {AbortSignal} signal */
+	async #probeByTunnel(signal) {
+		const socket = await this.#tunnel();
+		const answered = deferred();
+		const options = { createConnection: () => socket, path: healthPath(this.relay), headers: { Host: this.relay.host, "Cache-Control": "no-cache" } };
+		this.#node.getBuiltinModule("node:http").get(options, answered.resolve).on("error", answered.reject);
+		onAbort(signal, () => socket.destroy());
+		const response = await answered.promise;
+		await demandHealth(response.statusCode, response);
+	}
+
+	/** The same for Bun's fetch, which needs no tunnel for plain HTTP. A proxy may allow only one of the two. @param {AbortSignal} signal */
+	async #probeByFetch(signal) {
+		const { status, body } = await fetch(this.relay.origin + healthPath(this.relay), { signal, redirect: "manual", headers: { "Cache-Control": "no-cache" }, ...this.#proxyRoute() });
+		await demandHealth(status, /** @type {any} */ (body));
+	}
+
+	/** Opens a connection to the relay with CONNECT. */
 	async #tunnel() {
 		const { proxy, relay } = this;
 		const { unescape } = this.#node.getBuiltinModule("node:querystring");
@@ -483,7 +596,8 @@ class Detour {
 		const [{ statusCode }, socket] = await opened.promise;
 		if (statusCode !== 200) {
 			socket.destroy();
-			throw Object.assign(new Error("no tunnel"), { code: `the proxy answers ${statusCode}` });
+			const message = `the proxy answers ${statusCode}`;
+			throw Object.assign(new Error(message), { code: message }); // of a cause in fetch, describe shows only the code
 		}
 		socket.setTimeout(0).setNoDelay().ref();
 		if (relay.protocol === "http:") return socket;
@@ -596,7 +710,8 @@ class Relay {
 		this.source = `aep://${encodeURIComponent(this.host)}/agent/${encodeURIComponent(agent)}`;
 		this.timeout = timeout;
 		this.heartbeat = Math.ceil(Math.min(heartbeat, 25_000));
-		this.detour = Detour.find(this.url);
+		this.skipsProxies = skipsProxies(this.url);
+		this.detour = this.skipsProxies ? undefined : Detour.find(this.url);
 		/** @param {api.SluiceError} error */
 		this.report = (error) => void Promise.resolve(error).then(onProblem).catch((failure) => {
 			console.warn(`sluice: onProblem failed for "${error.message}":`, failure);
@@ -617,10 +732,9 @@ class Relay {
 		}
 	}
 
-	/** Returns the options that choose the way to the relay. @param {"fetch" | "socket"} use @returns {Promise<Json>} */
-	async route(use) {
-		// Bun would send even a request for loopback to HTTP_PROXY, with its token.
-		return isLoopback(this.url) ? { proxy: false } : (this.detour?.route(use) ?? {});
+	/** Returns the options that choose the way to the relay. @param {"fetch" | "socket"} use @param {AbortSignal} signal @returns {Promise<Json>} */
+	async route(use, signal) {
+		return this.skipsProxies ? directRoute : (this.detour?.route(use, signal) ?? {});
 	}
 
 	/** Returns the start of a message about an outage. */
@@ -631,7 +745,7 @@ class Relay {
 	/** Returns a successful response. @param {string} path @param {string} token @param {AbortSignal} signal */
 	async get(path, token, signal, accept = "application/json") {
 		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
-		const fetching = fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store", ...await this.route("fetch") });
+		const fetching = fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store", ...await this.route("fetch", signal) });
 		const response = await within(fetching, 10_000, signal, "the request");
 		if (!response.ok) throw new HTTPError(response, await within(response.text(), 10_000, signal, "the request"));
 		return response;
@@ -761,7 +875,7 @@ class Connection {
 	 * @param {number} stretch multiplies the time limits
 	 */
 	static async open(relay, use, right, signal, stretch = 1) {
-		const route = await relay.route("socket");
+		const route = await relay.route("socket", signal);
 		const token = await relay.token(use, signal);
 		signal.throwIfAborted();
 		return new Connection(relay, token, right, dial(relay, token, route), stretch);

@@ -1,0 +1,202 @@
+package clients
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+	"github.com/sluice-relay/sluice/internal/testrig/testcert"
+)
+
+// undiciCopies are what a Node program may import. Each treats the global dispatcher in its own way.
+var undiciCopies = nodetest.Packages{
+	Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
+	Names: []string{"undici6@npm:undici@6.29.1", "undici7@npm:undici@7.30.2", "undici8@npm:undici@8.12.4"},
+}
+
+// undiciHost is the relay's name. Only the proxies and some dispatchers know it.
+const undiciHost = "relay.test"
+
+// undiciProgram is a Node program with a copy of undici, a relay, and a proxy in its environment.
+type undiciProgram struct {
+	*team
+	env     []string
+	tunnels *atomic.Int64 // that the proxy has opened
+}
+
+// forEachUndici runs a test with each of these copies. The copy "none" is Node's own.
+func forEachUndici(t *testing.T, copies string, test func(t *testing.T, p *undiciProgram)) {
+	t.Parallel()
+	for name := range strings.FieldsSeq(copies) {
+		t.Run("node/"+name, func(t *testing.T) {
+			modules := undiciCopies.Modules(t)
+			t.Parallel()
+			p := &undiciProgram{team: newTeam(t, "node", []string{"node", "--import", "./testdata/dispatcher.mjs", "drivers/driver.mjs"})}
+			ca := testcert.NewCA()
+			ca.Issue(time.Now().AddDate(0, 1, 0), undiciHost).Write(p.home)
+			caFile := filepath.Join(p.home, "ca.pem")
+			must(t, os.WriteFile(caFile, ca.PEM, 0o600))
+			p.start("SLUICE_TLS_CERT="+filepath.Join(p.home, "cert.pem"), "SLUICE_TLS_KEY="+filepath.Join(p.home, "key.pem"))
+
+			var proxyURL string
+			proxyURL, p.tunnels = startLoopbackTunnels(t)
+			p.env = []string{"NODE_EXTRA_CA_CERTS=" + caFile, "NO_PROXY=", "no_proxy=", "http_proxy=" + proxyURL, "https_proxy=" + proxyURL}
+			if name != "none" {
+				p.env = append(p.env, "UNDICI="+filepath.Join(modules, name))
+			}
+			test(t, p)
+		})
+	}
+}
+
+// startLoopbackTunnels starts a proxy that leads each CONNECT to its port on loopback, and counts them.
+func startLoopbackTunnels(t *testing.T) (string, *atomic.Int64) {
+	count := new(atomic.Int64)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		count.Add(1)
+		target, err := net.Dial("tcp", "127.0.0.1:"+r.URL.Port())
+		if err != nil {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		defer target.Close()
+		client, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			return
+		}
+		_, _ = io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
+		go func() {
+			_, _ = io.Copy(client, target)
+			_ = client.Close()
+		}()
+		_, _ = io.Copy(target, client)
+	}))
+	t.Cleanup(server.Close)
+	return server.URL, count
+}
+
+// run connects the program to an address on loopback, under the name undiciHost.
+func (p *undiciProgram) run(address string, env ...string) *driver {
+	p.t.Helper()
+	u, err := url.Parse(address)
+	must(p.t, err)
+	u.Host = net.JoinHostPort(undiciHost, u.Port())
+	d := p.driver(append(env, p.env...)...)
+	d.do("connect", object{"url": u.String(), "token": machine.operator})
+	return d
+}
+
+// work uses a socket and a request.
+func (p *undiciProgram) work(address string, env ...string) {
+	p.t.Helper()
+	d := p.run(address, env...)
+	d.emit("s", "session.started")
+	d.do("flush", nil)
+	d.do("sessions", nil)
+	d.do("close", nil)
+}
+
+func (p *undiciProgram) wantNoTunnels() {
+	p.t.Helper()
+	if n := p.tunnels.Load(); n > 0 {
+		p.t.Errorf("the environment's proxy has got %d requests", n)
+	}
+}
+
+// Covers R4100.
+func TestNodeUsesTheProxyWithAnyUndici(t *testing.T) {
+	forEachUndici(t, "none undici6 undici7 undici8", func(_ *testing.T, p *undiciProgram) {
+		p.work(p.url)
+		p.work("http://" + p.plain)
+	})
+}
+
+// Covers R4101.
+func TestNodeConnectsDirectlyThroughTheProgramsAgent(t *testing.T) {
+	forEachUndici(t, "undici7 undici8", func(_ *testing.T, p *undiciProgram) {
+		p.work(p.url, "DISPATCHER=knowing")
+		p.work("http://"+p.plain, "DISPATCHER=knowing")
+		p.wantNoTunnels()
+	})
+}
+
+// Covers R4101.
+func TestNodeUsesTheProxyIfTheProgramsAgentCannotConnect(t *testing.T) {
+	forEachUndici(t, "undici6 undici8", func(_ *testing.T, p *undiciProgram) {
+		p.work(p.url, "DISPATCHER=lost")
+		p.work(p.url, "DISPATCHER=waiting")
+	})
+}
+
+// Covers R4101.
+func TestNodeLeavesTheWayToTheProgramsProxyAgent(t *testing.T) {
+	forEachUndici(t, "undici7 undici8", func(t *testing.T, p *undiciProgram) {
+		own, _ := startLoopbackTunnels(t)
+		p.work(p.url, "DISPATCHER=proxied", "OWN_PROXY="+own)
+		p.wantNoTunnels()
+	})
+}
+
+// The tunnel would accept the certificate, because it knows nothing of the Agent's settings.
+//
+// Covers R4101.
+func TestNodeDoesNotTakeARefusedCertificateToTheProxy(t *testing.T) {
+	forEachUndici(t, "undici8", func(_ *testing.T, p *undiciProgram) {
+		d := p.run(p.url, "DISPATCHER=distrustful")
+		d.begin("sessions", nil)
+		d.awaitProblem("unreachable")
+		p.wantNoTunnels()
+	})
+}
+
+// Covers R4101.
+func TestNodeDoesNotRepeatAWrittenRequestThroughTheProxy(t *testing.T) {
+	forEachUndici(t, "undici8", func(t *testing.T, p *undiciProgram) {
+		var requests atomic.Int64
+		broken := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			requests.Add(1)
+			panic(http.ErrAbortHandler)
+		}))
+		t.Cleanup(broken.Close)
+		p.run(broken.URL, "DISPATCHER=knowing").begin("sessions", nil)
+		poll.Until(t, "the client retries", func() bool { return requests.Load() >= 3 })
+		p.wantNoTunnels()
+	})
+}
+
+// Covers R4101.
+func TestNodeSendsNoPlainTokenToAStrangerBehindTheProxy(t *testing.T) {
+	forEachUndici(t, "none", func(t *testing.T, p *undiciProgram) {
+		var probes atomic.Int64
+		stranger := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/prefix/healthz" || r.Header.Get("Authorization") != "" {
+				t.Errorf("the stranger gets %s with %v", r.URL, r.Header)
+			}
+			switch probes.Add(1) % 3 {
+			case 0:
+				_, _ = io.WriteString(w, "<h1>Please sign in</h1>")
+			case 1:
+				http.Error(w, `{"ok":true}`, http.StatusBadGateway)
+			default: // a page without an end
+				for r.Context().Err() == nil {
+					_, _ = io.WriteString(w, strings.Repeat(" ", 4096))
+				}
+			}
+		}))
+		t.Cleanup(stranger.Close)
+		d := p.run(stranger.URL + "/prefix")
+		d.emit("s", "session.started")
+		d.begin("sessions", nil)
+		poll.Until(t, "the client retries", func() bool { return probes.Load() >= 6 })
+	})
+}
