@@ -39,6 +39,7 @@ type socket struct {
 // dial connects and sends hello. The token must have the rights. For onAdvance, see [transport.NewWire].
 func (r *relay) dial(ctx context.Context, hello func() object, onAdvance func(), rights ...string) (s *socket, err error) {
 	s = &socket{wire: transport.NewWire(onAdvance)}
+	s.wire.IgnorePings()
 	if s.token, err = r.token(ctx, rights[0] == "publish"); err != nil {
 		return nil, err
 	}

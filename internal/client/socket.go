@@ -81,7 +81,9 @@ func (r *Relay) DialSocket(ctx context.Context) (*websocket.Conn, error) {
 }
 
 // DialWire opens the AEP WebSocket on a wire, through which the caller then writes.
+// A gateway's pings do not end a silence there.
 func (r *Relay) DialWire(ctx context.Context, wire *transport.Wire) (*websocket.Conn, error) {
+	wire.IgnorePings()
 	conn, _, err := Dial(ctx, r.URL("/socket", nil), wire.Options(r.DialOptions()), r.socketAdvice())
 	return conn, err
 }

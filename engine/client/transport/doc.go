@@ -21,9 +21,9 @@
 // A [Wire] cuts a long message into fragments with WebSocket pings between them. Their
 // pongs show that bytes arrive, even through a tunnel that takes a megabyte at once.
 //
-// A [Watchdog] ends a connection on which no byte arrives. [Patience] gives the next
-// attempt more time, [Backoff] says when to make it, and [FitHello] which sessions it
-// claims again.
+// A [Watchdog] ends a connection on which no byte arrives, or with [Wire.IgnorePings]
+// nothing but a gateway's pings. [Patience] gives the next attempt more time, [Backoff]
+// says when to make it, and [FitHello] which sessions it claims again.
 //
 // [UseProxy] is the one place that reads the proxy variables.
 //

@@ -119,6 +119,13 @@ func (r watched) Read(p []byte) (int, error) {
 	return r.source.Read(p)
 }
 
+// isThirdSpent reports whether the current wait has taken a third of its limit.
+func (w *Watchdog) isThirdSpent() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.limit > 0 && !w.begun.IsZero() && time.Since(w.begun) >= w.limit/3
+}
+
 func (w *Watchdog) extendLocked() {
 	if !w.begun.IsZero() {
 		w.begun = time.Now()

@@ -44,6 +44,7 @@ type Wire struct {
 	Watchdog  *Watchdog
 	onAdvance func()
 	conn      io.ReadWriteCloser
+	filter    *pingFilter // nil if every byte ends a silence
 
 	// Guarded by sending, which keeps the fragments of two messages apart.
 	sending sync.Mutex
@@ -182,6 +183,9 @@ func (w *Wire) onPing(_ context.Context, payload []byte) bool {
 func (w *Wire) onPong(_ context.Context, payload []byte) {
 	if bytes.Equal(payload, mark) && w.marks.Load() > 0 {
 		w.marks.Add(-1)
+		if w.filter != nil {
+			w.filter.endWait()
+		}
 		w.onAdvance()
 	}
 }
@@ -225,9 +229,18 @@ func (u upgrader) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	if conn, upgraded := response.Body.(io.ReadWriteCloser); upgraded {
 		u.wire.conn = conn
-		response.Body = libraryConn{u.wire.Watchdog.Reader(conn), conn, u.wire}
+		response.Body = libraryConn{u.wire.watch(conn), conn, u.wire}
 	}
 	return response, nil
+}
+
+// watch returns a reader whose waits the watchdog times.
+func (w *Wire) watch(conn io.Reader) io.Reader {
+	if w.filter == nil {
+		return w.Watchdog.Reader(conn)
+	}
+	w.filter.source = conn
+	return w.filter
 }
 
 // libraryConn is the connection as package websocket sees it.

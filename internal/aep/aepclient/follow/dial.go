@@ -2,38 +2,33 @@ package follow
 
 import (
 	"context"
-	"sync/atomic"
+	"math"
 
 	"github.com/coder/websocket"
 
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// dialing is a WebSocket whose handshake may begin before its reader exists.
+// dialing is a WebSocket whose handshake may begin before its reader exists. It is immutable.
 type dialing struct {
-	// Immutable after construction.
 	task *client.Task[*websocket.Conn]
-
-	// Atomic.
-	watch atomic.Pointer[client.Watchdog] // the reader's
+	// wire times the connection's own bytes, because one read of a compressed message may wait for 32 KiB.
+	wire *transport.Wire
 }
 
 // startDialing begins the handshake. The caller must close the result.
 func startDialing(ctx context.Context, relay *client.Relay) *dialing {
-	d := new(dialing)
-	// One read of a compressed message may wait for 32 KiB, so the connection's own bytes count.
-	ctx = client.OnProgress(ctx, func(int) {
-		if watch := d.watch.Load(); watch != nil {
-			watch.Extend()
-		}
+	wire := transport.NewWire(func() {})
+	wire.SetWindow(math.MaxInt) // a subscription goes out as one frame
+	task := client.Start(ctx, func(ctx context.Context) (*websocket.Conn, error) {
+		return relay.Observed().DialWire(ctx, wire)
 	})
-	d.task = client.Start(ctx, relay.Observed().DialSocket)
-	return d
+	return &dialing{task, wire}
 }
 
-// wait returns the socket, whose bytes then extend watch.
-func (d *dialing) wait(ctx context.Context, watch *client.Watchdog) (*websocket.Conn, error) {
-	d.watch.Store(watch)
+// wait returns the socket.
+func (d *dialing) wait(ctx context.Context) (*websocket.Conn, error) {
 	defer context.AfterFunc(ctx, d.task.Stop)()
 	return d.task.Wait()
 }

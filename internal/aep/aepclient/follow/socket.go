@@ -6,13 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"time"
 
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -48,21 +47,19 @@ type frame struct {
 
 // socket reads a WebSocket until it ends, and never returns nil.
 func (f *follower) socket(ctx context.Context, d *dialing, r *request, emit emitter) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	watch := client.NewWatchdog(f.o.Silence, cancel)
 	defer d.close()
-	c, err := d.wait(ctx, watch)
+	c, err := d.wait(ctx)
 	if err != nil {
 		return err
 	}
 	c.SetReadLimit(int64(f.o.MaxEventBytes))
 	for _, text := range [][]byte{f.hello(), f.subscribe(r)} {
-		if err := say(ctx, c, text); err != nil {
+		if err := say(ctx, d.wire, text); err != nil {
 			return err
 		}
 	}
-	s := socketReader{conn: c, watch: watch, req: r, emit: emit, o: &f.o}
+	d.wire.Watchdog.SetLimit(f.o.Silence)
+	s := socketReader{conn: c, wire: d.wire, req: r, emit: emit, o: &f.o}
 	for {
 		switch err := s.next(ctx); {
 		case errors.Is(err, websocket.ErrMessageTooBig):
@@ -109,19 +106,19 @@ func (f *follower) subscribe(r *request) []byte {
 	return append(b, '}')
 }
 
-func say(ctx context.Context, c *websocket.Conn, text []byte) error {
+func say(ctx context.Context, w *transport.Wire, text []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
-	return c.Write(ctx, websocket.MessageText, text)
+	return w.Send(ctx, text)
 }
 
 type socketReader struct {
-	conn  *websocket.Conn
-	o     *Options
-	watch *client.Watchdog
-	req   *request
-	emit  emitter
-	scan  aep.Scanner
+	conn *websocket.Conn
+	o    *Options
+	wire *transport.Wire
+	req  *request
+	emit emitter
+	scan aep.Scanner
 
 	retryMillis int64 // from a closing frame
 	subscribed  bool
@@ -129,7 +126,10 @@ type socketReader struct {
 
 // next reads one message and emits it as a batch.
 func (s *socketReader) next(ctx context.Context) error {
-	kind, text, err := s.message(ctx)
+	kind, text, err := s.conn.Read(ctx)
+	if err != nil && s.wire.Watchdog.Fired() {
+		return errSilent
+	}
 	if err != nil || kind != websocket.MessageText {
 		return err
 	}
@@ -149,28 +149,6 @@ func (s *socketReader) next(ctx context.Context) error {
 	return s.emit(b)
 }
 
-// message reads one message. Every read resets the silence timeout.
-func (s *socketReader) message(ctx context.Context) (websocket.MessageType, []byte, error) {
-	s.watch.Begin()
-	kind, r, err := s.conn.Reader(ctx)
-	if err := endRead(s.watch, err); err != nil {
-		return 0, nil, err
-	}
-	text := make([]byte, 0, 1024)
-	for {
-		text = slices.Grow(text, 512)
-		s.watch.Begin()
-		n, err := r.Read(text[len(text):cap(text)])
-		text = text[:len(text)+n]
-		switch err := endRead(s.watch, err); {
-		case err == io.EOF:
-			return kind, text, nil
-		case err != nil:
-			return 0, nil, err
-		}
-	}
-}
-
 // frame adds a control frame to b. An unknown one counts as a heartbeat.
 func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 	var m frame
@@ -188,7 +166,7 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 		if s.req.hasCursor() && !m.Capabilities.Experimental.Cursor {
 			return errNoCursor
 		}
-		s.watch.SetLimit(s.o.silenceFor(string(m.Capabilities.Experimental.Heartbeat)))
+		s.wire.Watchdog.SetLimit(s.o.silenceFor(string(m.Capabilities.Experimental.Heartbeat)))
 		if boot := m.Capabilities.Experimental.Boot; boot != "" {
 			it = item{what: isBoot, text: boot}
 		}
@@ -210,7 +188,7 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 		if len(m.T) > 0 {
 			pong = append(append(pong, `,"t":`...), m.T...)
 		}
-		if err := say(ctx, s.conn, append(pong, '}')); err != nil {
+		if err := say(ctx, s.wire, append(pong, '}')); err != nil {
 			return err
 		}
 	case "error":

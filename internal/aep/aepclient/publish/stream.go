@@ -170,7 +170,7 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 }
 
 // serve is the part of connection that follows the hellos. The wire's watchdog ends a
-// connection without any bytes, and stall one with nothing but heartbeats and commands.
+// connection without any message, and stall one with nothing but heartbeats and commands.
 func (s *stream) serve(ctx context.Context, conn *socketConn, stall *transport.Watchdog) (done bool, err error) {
 	ctx, cancel := s.relay.UntilClockJump(ctx)
 	stall.Begin()
