@@ -53,8 +53,8 @@ class Asking:
         try:
             if not await outbox.until(is_past_the_queue, self._asked_at):
                 self.dismiss(outbox.outage())
-            if self._outcome is None:
-                await self._closed.wait(expires_at - time.monotonic())
+            while self._outcome is None and (left := expires_at - time.monotonic()) > 0:
+                await outbox.home.wait(self._closed, left)
         except BaseException:
             self.dismiss(SluiceError("cancelled", "the question was withdrawn"))
             raise

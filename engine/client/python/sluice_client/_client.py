@@ -22,6 +22,7 @@ from ._events import (
     string,
 )
 from ._follow import Follower, Item
+from ._guard import guarded
 from ._home import Home
 from ._inbox import Handler, Inbox
 from ._listing import SessionList, list_sessions
@@ -80,14 +81,16 @@ def connect(
 class Client:
     """A link to a relay. Get it from connect, and close it.
 
-    It publishes on one event loop at a time, and goes on in a later asyncio.run. Once
-    it has published, a child of fork must connect again to publish.
+    It publishes on one event loop at a time, and goes on in a later asyncio.run.
+    Loops on other threads may make any call but close meanwhile. Once it has published,
+    a child of fork must connect again to publish.
     """
 
     def __init__(
         self, relay: Relay, commands: Mapping[str, Handler], max_pending: int
     ) -> None:
         self._relay = relay
+        self._guard = relay.guard
         self._home = Home(self._publish, self._change_loop)
         self._outbox = Outbox(relay, max_pending, self._home)
         self._sessions: Sessions[Session] = Sessions(relay, self._outbox, Session)
@@ -102,6 +105,7 @@ class Client:
         else:
             await self._close_quickly()
 
+    @guarded
     def session(
         self,
         name: str | None = None,
@@ -140,6 +144,7 @@ class Client:
         self._relay.require_open()
         return await list_sessions(self._relay, filter, since)
 
+    @guarded
     async def send(self, event: Mapping[str, Any] | str) -> None:
         """Queues a finished event unchanged. Waits while the queue is full."""
         self._relay.require_open()
@@ -155,6 +160,7 @@ class Client:
         await self._outbox.make_room(string(members, "session"), len(text), is_urgent)
         self._sessions.add_finished(members, text)
 
+    @guarded
     async def flush(self) -> None:
         """Returns when the relay has confirmed all earlier events.
 
@@ -231,6 +237,7 @@ class Client:
         except SluiceError as error:
             self._relay.report(error)
 
+    @guarded
     async def _close(self, patience: float) -> None:
         sessions = self._sessions
         if sessions.is_closing:
@@ -238,7 +245,7 @@ class Client:
         if self._home.is_inherited():  # its queue and its sockets are the parent's
             self._relay.closed = True
             return
-        self._home.enter()
+        self._home.enter(may_share=False)
         sessions.is_closing = True
         try:
             sessions.withdraw_all(SluiceError("cancelled", "the client is closing"))
@@ -255,6 +262,7 @@ class Client:
             await self._relay.close()
             await self._home.join()
 
+    @guarded
     async def _publish(self) -> None:
         await publish(
             self._relay,
@@ -265,7 +273,6 @@ class Client:
         )
 
     def _change_loop(self) -> None:
-        self._outbox.change_loop()
         self._sessions.writers.send_all_text()  # its timers have ended with their loop
 
     def _capabilities(self) -> Event:

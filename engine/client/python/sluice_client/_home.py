@@ -2,15 +2,21 @@
 
 import asyncio
 import os
+import threading
 from collections.abc import Callable, Coroutine
 
 from ._errors import SluiceError, require
+from ._waiting import Signal, call_on, is_current
+
+_ELSEWHERE = "the client publishes on another event loop: connect once for each"
+_LOOK_SECONDS = 0.1  # how often a waiter on another loop looks for the publisher
 
 
 class Home:
     """Runs the publisher's task, which the first event starts.
 
     The end of asyncio.run cancels that task, and the next event loop gets a new one.
+    Until then, loops on other threads share it through the client's Guard.
     A child of fork gets none: the queue, the sessions and the socket are its parent's.
     """
 
@@ -21,6 +27,7 @@ class Home:
         self._moved = moved  # called when the task starts again on another loop
         self._task: asyncio.Task[None] | None = None
         self._process = 0
+        self._thread = threading.current_thread()  # that has started the task
 
     def is_inherited(self) -> bool:
         """Reports whether the client has published in a parent of this process."""
@@ -33,24 +40,55 @@ class Home:
                 "usage", f"the client has published in the parent: {advice}"
             )
 
-    def enter(self) -> None:
-        """Moves the publisher, if there is one, to the running loop, or says why not."""
+    def enter(self, may_share: bool = True) -> None:
+        """Moves a publisher whose loop has ended to this one. Fails if it cannot run.
+
+        Without may_share, it also fails if the publisher runs on another thread.
+        """
         if self._task is None:
             return
         self.check_process()
-        if self._task.get_loop() is asyncio.get_running_loop():
+        loop = self._task.get_loop()
+        if is_current(loop):
             return
-        message = "the client publishes on another event loop: connect once for each"
-        require(self._task.done(), message)
-        if self._task.cancelled():  # or else its failure was final
-            self._task = asyncio.create_task(self._work())
+        # Look at the loop first: another thread may end the task and then its loop.
+        can_run = may_share and self._can_run(loop)
+        require(can_run or self._task.done(), _ELSEWHERE)
+        if self._task.cancelled():  # or else it is alive, or its failure was final
+            self._start_task()
             self._moved()
+
+    def _can_run(self, loop: asyncio.AbstractEventLoop) -> bool:
+        """Reports whether a loop can run while the caller's does."""
+        if loop.is_running():
+            return True
+        is_other = self._thread is not threading.current_thread()
+        return is_other and self._thread.is_alive() and not loop.is_closed()
 
     def start(self) -> None:
         """Starts the first task, unless there is one."""
         if self._task is None:
             self._process = os.getpid()
-            self._task = asyncio.create_task(self._work())
+            self._start_task()
+
+    def _start_task(self) -> None:
+        self._thread = threading.current_thread()
+        self._task = asyncio.create_task(self._work())
+
+    def call(self, callback: Callable[[], object]) -> None:
+        """Calls back on the publisher's loop, unless that has ended."""
+        if self._task:
+            call_on(self._task.get_loop(), callback)
+
+    async def wait(self, signal: Signal, seconds: float) -> None:
+        """Waits for the publisher's signal, or less. Check the condition again.
+
+        A caller on another loop takes the publisher over if that loop ends.
+        """
+        self.enter()
+        if self._task and not is_current(self._task.get_loop()):
+            seconds = min(seconds, _LOOK_SECONDS)
+        await signal.wait(seconds)
 
     def cancel(self) -> None:
         if self._task:

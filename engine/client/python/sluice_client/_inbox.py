@@ -11,6 +11,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 from ._asking import Asking
 from ._errors import SluiceError, describe
 from ._events import CANCEL, RESPOND, Event, child, identity, repeats_a_name, string
+from ._guard import guarded
 from ._question import Rejection
 from ._session import Session
 from ._sessions import Sessions
@@ -73,6 +74,7 @@ class Inbox:
     ) -> None:
         self.accepts = list(dict.fromkeys([RESPOND, CANCEL, *handlers]))
         self._sessions = sessions
+        self._guard = sessions.relay.guard
         self._handlers = dict(handlers)
         # Each command's acknowledgement, or None while it waits for its handler.
         self._seen: OrderedDict[bytes, _Acknowledgement | None] = OrderedDict()
@@ -184,6 +186,7 @@ class Inbox:
         else:
             self._acknowledge(job)
 
+    @guarded
     def _acknowledge(self, job: _Job, rejection: Rejection | None = None) -> None:
         if job.is_acknowledged or self._sessions.relay.closed:
             return
@@ -210,7 +213,7 @@ class Inbox:
         self._jobs.clear()
         if job and job is _handling.get():  # the handler itself closes the client
             self._acknowledge(job)
-        elif self._worker:
+        elif self._worker and not self._worker.done():  # or its loop may be closed
             try:
                 await asyncio.wait([self._worker], timeout=patience)
             finally:

@@ -2,6 +2,7 @@
 
 import asyncio
 import math
+import threading
 import time
 from collections import OrderedDict, deque
 from collections.abc import Callable
@@ -43,6 +44,7 @@ class Outbox:
         # Open questions, which each connection repeats, and whom to tell of a refusal.
         self.held: dict[Entry, Report] = {}
         self.home = home
+        self.guard = relay.guard
         self.attempts = Attempts(relay)
         self.progress = Progress()  # of the next confirmation
         self.writable = Signal()  # the writer has something to do
@@ -61,7 +63,7 @@ class Outbox:
         self._pending: OrderedDict[Entry, None] = OrderedDict()
         self._in_line: dict[str, int] = {}  # callers that wait for room, by session
         self._changed = Signal()
-        self._turn = asyncio.Lock()  # keeps the callers that wait for room in order
+        self._of_thread = threading.local()  # its loop, and that loop's _turn
         self._releases = 0  # among the entries
         self._flushes: set[_Refusals] = set()  # that are waiting
         self._next_flush = _Refusals()
@@ -110,7 +112,7 @@ class Outbox:
         since = time.monotonic()
         self._in_line[session] = self._in_line.get(session, 0) + 1
         try:
-            async with self._turn:
+            async with self._turn():
                 if self._added % 256 == 255:  # many emits must not starve the socket
                     await asyncio.sleep(0)
                 if self._bytes <= room:
@@ -119,6 +121,19 @@ class Outbox:
         finally:
             if others := self._in_line.pop(session) - 1:
                 self._in_line[session] = others
+
+    def _turn(self) -> asyncio.Lock:
+        """Returns the lock that keeps this loop's callers in order while they wait.
+
+        Each loop has its own, so that one that is blocked holds up no other.
+        """
+        local = self._of_thread
+        loop = asyncio.get_running_loop()
+        if getattr(local, "loop", None) is not loop:
+            local.loop = loop
+            local.turn = asyncio.Lock()
+        turn: asyncio.Lock = local.turn
+        return turn
 
     def has_reserve(self) -> bool:
         return self._bytes < self._max_bytes + _RESERVE_BYTES
@@ -139,10 +154,6 @@ class Outbox:
     def add_release(self, session: str) -> None:
         self.add(session, "", RELEASE, encode({"type": RELEASE, "session": session}))
         self._releases += 1
-
-    def change_loop(self) -> None:
-        """Prepares for another event loop, after all tasks of the last have ended."""
-        self._turn = asyncio.Lock()
 
     def hold(self, entry: Entry, on_refusal: Report) -> None:
         """Repeats a question on each connection."""
@@ -221,7 +232,7 @@ class Outbox:
             self.waiting += 1
             self.writable.notify()
             try:
-                await self._changed.wait(left)
+                await self.home.wait(self._changed, left)
             finally:
                 self.waiting -= 1
         return True
@@ -249,7 +260,7 @@ class Outbox:
             return self._first_pending() > flush.last or (self.is_sealed and not self)
 
         since = time.monotonic()
-        async with self._turn:  # includes the events that wait for room
+        async with self._turn():  # includes the events that wait for room
             flush.last = self._added
         try:
             if not await self.until(done, since, patience):

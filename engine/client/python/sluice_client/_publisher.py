@@ -20,6 +20,7 @@ from ._access import expiry_of
 from ._backlog import Entry
 from ._errors import Report, SluiceError, describe
 from ._events import Event, decode, encode, string
+from ._guard import guarded
 from ._outbox import RELEASE, Outbox
 from ._relay import (
     SILENCE_SECONDS,
@@ -121,6 +122,7 @@ class _Connection:
         self, relay: Relay, outbox: Outbox, socket: Socket, retry: _RetryState
     ) -> None:
         self._relay = relay
+        self._guard = relay.guard
         self._outbox = outbox
         self._socket = socket
         self._retry = retry
@@ -234,6 +236,7 @@ class _Connection:
                 SluiceError("refused", message, "limit-exceeded"), entry
             )
 
+    @guarded
     async def _write(self) -> None:
         with suppress(ConnectionClosed):  # the reader finds out why
             while not self._outbox.home.is_inherited():
@@ -339,6 +342,7 @@ class _Connection:
                 token = renewed
                 self._send_frame({"type": "refresh", "id": "refresh", "token": token})
 
+    @guarded
     async def _refuse_questions(self, withdraw: Report) -> None:
         """Fails each question if this relay could route no answer (R3365)."""
         while not self._outbox.held:
@@ -353,6 +357,7 @@ class _Connection:
             withdraw(SluiceError("unauthorized", message))
             await self._outbox.asked.wait()
 
+    @guarded
     async def _read(self, receive: Receiver) -> None:
         previous: Event = {}
         while True:

@@ -16,8 +16,9 @@ from ._access import Access
 from ._dialer import Dialer
 from ._errors import Report, SluiceError, require
 from ._events import HOST, Event, child, decode, encode, string
+from ._guard import Guard
 from ._http import Body, StatusError, read_head
-from ._waiting import ClockJumped, Progress, watch
+from ._waiting import ClockJumped, Progress, call_on, is_current, watch
 from ._wire import Wire
 
 T = TypeVar("T")
@@ -98,12 +99,16 @@ class Relay:
         self.agent = agent
         self.timeout = timeout
         self.heartbeat_ms = round(min(max(heartbeat, 1), 25) * 1000)
-        self.report = report
+        self.guard = Guard()
         self.has_worked = False  # so the address is a relay's
         self.closed = False
+        self._report = report
         self._opening_seconds = _OPENING_SECONDS
         self._waits: set[asyncio.Future[Any]] = set()
-        self._requests: set[asyncio.StreamWriter] = set()
+        self._requests: dict[asyncio.StreamWriter, asyncio.AbstractEventLoop] = {}
+
+    def report(self, problem: SluiceError) -> None:
+        self.guard.call_outside(lambda: self._report(problem))
 
     def require_open(self) -> None:
         require(not self.closed, "the client is closed")
@@ -118,11 +123,13 @@ class Relay:
     async def close(self) -> None:
         """Ends all requests and waits."""
         self.closed = True
-        for request in self._requests:
-            request.transport.abort()
-        for wait in self._waits:
-            wait.cancel()
-        await asyncio.gather(*self._waits, return_exceptions=True)
+        for request, loop in self._requests.copy().items():
+            call_on(loop, request.transport.abort)
+        waits = self._waits.copy()  # other threads may have some
+        for wait in waits:
+            call_on(wait.get_loop(), wait.cancel)
+        ours = [wait for wait in waits if is_current(wait.get_loop())]
+        await asyncio.gather(*ours, return_exceptions=True)
 
     async def within(self, seconds: float, work: Awaitable[T]) -> T:
         """Awaits work until the time has passed or the client closes.
@@ -213,14 +220,14 @@ class Relay:
         if token := await self.token():
             lines.append(f"Authorization: Bearer {token}")
         reader, writer = await self._open_stream()
-        self._requests.add(writer)
+        self._requests[writer] = asyncio.get_running_loop()
         try:
             writer.write("\r\n".join([*lines, "", ""]).encode())
             body = await self._handshake(read_head(reader))
             self._opening_seconds = _OPENING_SECONDS
             yield body
         finally:
-            self._requests.discard(writer)
+            del self._requests[writer]
             writer.transport.abort()
 
     async def _open_stream(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:

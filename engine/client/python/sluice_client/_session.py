@@ -10,6 +10,7 @@ from ._backlog import Entry
 from ._base_session import BaseSession
 from ._errors import SluiceError, require
 from ._events import Event, encode, is_command, new_id
+from ._guard import guarded
 from ._question import Answer, Question
 from ._sessions import Sessions
 from ._writer import ReplyWriter
@@ -29,7 +30,9 @@ class Session(BaseSession):
     def __init__(self, sessions: Sessions[Session], name: str) -> None:
         super().__init__(sessions.relay.agent, name)
         self._sessions = sessions
+        self._guard = sessions.relay.guard
 
+    @guarded
     async def emit(
         self,
         type: str,
@@ -58,6 +61,7 @@ class Session(BaseSession):
             self._sessions.release(self)
         return str(event["id"])
 
+    @guarded
     def reply(
         self,
         id: str | None = None,
@@ -77,6 +81,7 @@ class Session(BaseSession):
         outbox, writers = self._sessions.outbox, self._sessions.writers
         return ReplyWriter(self, outbox, writers, id or new_id(), join, attributes)
 
+    @guarded
     async def release(self) -> None:
         """Ends open replies and questions, and lets another worker serve the session.
 
@@ -89,6 +94,7 @@ class Session(BaseSession):
             self._sessions.withdraw(self, "the session was released")
             self._sessions.release(self)
 
+    @guarded
     async def ask(
         self,
         prompt: str,

@@ -9,6 +9,7 @@ import math
 import socket
 import time
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from typing import Any, final
 
 from ._errors import describe
@@ -117,6 +118,7 @@ async def _resolve(host: str, port: int) -> list[Any]:
         ipaddress.ip_address(host)
     except ValueError:
         loop = asyncio.get_running_loop()
-        return await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-    # A lookup needs a thread, which a program that is exiting cannot start.
+        # A program that is exiting gets no thread for the lookup, so it blocks.
+        with suppress(RuntimeError):
+            return await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
     return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)

@@ -5,6 +5,8 @@ import math
 import random
 import time
 from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
 from typing import Any
 
 _TICK_SECONDS = 1
@@ -12,15 +14,33 @@ _JUMP_SECONDS = 3
 _GRACE_SECONDS = 0.1
 
 
+def is_current(loop: asyncio.AbstractEventLoop) -> bool:
+    """Reports whether the caller runs on a loop."""
+    try:
+        return asyncio.get_running_loop() is loop
+    except RuntimeError:
+        return False
+
+
+def call_on(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
+    """Calls back on a loop: at once if it is the caller's, and never if it is closed."""
+    if is_current(loop):
+        callback()
+    else:
+        with suppress(RuntimeError):
+            loop.call_soon_threadsafe(callback)
+
+
 class Signal:
-    """Wakes the tasks that wait for a change. They check their condition again."""
+    """Wakes tasks on any loop that wait for a change. They check for it again."""
 
     def __init__(self) -> None:
         self._waiters: dict[asyncio.Future[None], None] = {}
 
     def notify(self) -> None:
-        for waiter in self._waiters:
-            _wake(waiter)
+        waiters, self._waiters = self._waiters, {}
+        for waiter in waiters:
+            call_on(waiter.get_loop(), partial(_wake, waiter))
 
     async def wait(self, seconds: float = math.inf) -> None:
         """Returns at the next notify, or when the time has passed."""
@@ -32,7 +52,7 @@ class Signal:
             await waiter
         finally:
             timer.cancel()
-            del self._waiters[waiter]
+            self._waiters.pop(waiter, None)
 
 
 def _wake(waiter: asyncio.Future[None]) -> None:

@@ -13,6 +13,7 @@ from ._attributes import Attributes
 from ._base_session import BaseSession
 from ._errors import SluiceError, require
 from ._events import DELTA, REPLIED, Event, encode
+from ._guard import guarded
 from ._outbox import Outbox
 
 _MAX_PIECE_BYTES = 32 << 10
@@ -52,6 +53,7 @@ class ReplyWriter:
         self._join = join
         self._session = session
         self._outbox = outbox
+        self._guard = outbox.guard
         self._writers = writers
         # Pieces that come from JSON may end between the halves of a surrogate pair.
         self._decoder = codecs.getincrementaldecoder("utf-16-le")("replace")
@@ -78,6 +80,7 @@ class ReplyWriter:
         """The subject of the reply's events."""
         return self._id
 
+    @guarded
     async def write(self, text: str) -> None:
         """Appends text. Waits while the queue is full, and takes nothing if it fails.
 
@@ -123,12 +126,21 @@ class ReplyWriter:
         if self._pieces == 0 or self._join == 0 or is_full:
             self._writers.send_text(name)
         elif self._timer is None:
-            loop = asyncio.get_running_loop()
-            self._timer = loop.call_later(self._join, self._writers.send_text, name)
+            self._outbox.home.call(self._start_timer)  # the caller's loop may end first
+
+    @guarded
+    def _start_timer(self) -> None:
+        if self._waiting and self._timer is None:
+            self._timer = asyncio.get_running_loop().call_later(
+                self._join,
+                self._guard.call,
+                self._writers.send_text,
+                self._session.name,
+            )
 
     def _send_pieces(self) -> None:
         if self._timer:
-            self._timer.cancel()
+            self._outbox.home.call(self._timer.cancel)
             self._timer = None
         while self._waiting:
             text = _prefix(self._waiting, _MAX_PIECE_BYTES)
@@ -137,6 +149,7 @@ class ReplyWriter:
             self._pieces += 1
             self._record(DELTA, data, severity="debug")
 
+    @guarded
     async def _finish(self, aborted: bool) -> None:
         # A text only moves into the queue, so a full one need not delay its end. But
         # nothing else would bound the replies without any.

@@ -7,11 +7,11 @@ It runs the client of sluice_client, which describes each call, on a thread of
 its own. Handlers and a token function run on further threads, and may block.
 on_problem must neither block nor call the client, but it may be a coroutine function.
 
-The thread starts with the first call. So a client that was only connected before
+Its event loop starts with the first call. So a client that was only connected before
 a fork works in each child, and one that was used fails there with "usage".
 
 Close the client. If the program exits first, it tries for 5 seconds to deliver
-what is left, but by then Python may refuse to open a connection.
+what is left.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ import atexit
 import contextvars
 import inspect
 import os
+import sys
 import threading
 import weakref
 from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping, Sequence
@@ -42,6 +43,9 @@ from ._question import Answer
 __all__ = ["Client", "Command", "ReplyWriter", "Session", "connect"]
 
 _T = TypeVar("_T")
+
+# These versions start no thread once the main one has ended, as in atexit.
+_NEEDS_THREAD_EARLY = (3, 12) <= sys.version_info < (3, 12, 3)
 
 
 def connect(
@@ -70,7 +74,7 @@ def connect(
 
     inner = _async.connect(
         url,
-        partial(_on_thread, token) if callable(token) else token,
+        partial(_get_token, token) if callable(token) else token,
         agent=agent,
         commands=dict.fromkeys(handlers, handle),
         on_problem=on_problem,
@@ -82,7 +86,15 @@ def connect(
     return client
 
 
-async def _on_thread(function: Callable[[], _T]) -> _T:
+async def _get_token(function: Callable[[], str]) -> str:
+    try:
+        result = _on_thread(function)
+    except RuntimeError:  # the program is exiting, and gets no more threads
+        return function()
+    return await result
+
+
+def _on_thread(function: Callable[[], _T]) -> Awaitable[_T]:
     """Is like asyncio.to_thread, but cannot keep the process alive."""
     result: Future[_T] = Future()
 
@@ -97,11 +109,14 @@ async def _on_thread(function: Callable[[], _T]) -> _T:
 
     context = contextvars.copy_context()
     threading.Thread(target=context.run, args=[run], daemon=True).start()
-    return await asyncio.wrap_future(result)
+    return asyncio.wrap_future(result)
 
 
 class _Loop:
-    """An event loop on a thread of its own, which the first work starts."""
+    """An event loop on a thread of its own, which the first work starts.
+
+    Where that may be too late to start a thread, an idle one waits for the work.
+    """
 
     def __init__(self) -> None:
         self.is_stopped = False
@@ -109,7 +124,17 @@ class _Loop:
         self._lock = threading.RLock()  # no work arrives after the stop
         self._stop = asyncio.Event()
         self._thread: threading.Thread | None = None
+        self._thread_process = 0
+        self._wake = threading.Event()  # ends the thread's wait for the first work
         self._started: Future[asyncio.AbstractEventLoop] = Future()
+        if _NEEDS_THREAD_EARLY:
+            _early_loops.add(self)
+            self.start_idle_thread()
+
+    def start_idle_thread(self) -> None:
+        if not self._process and not self.is_stopped:
+            with suppress(RuntimeError):  # the first call tries again, and raises it
+                self._start_thread()
 
     def is_inherited(self) -> bool:
         """Reports whether the thread runs in a parent of this process."""
@@ -124,21 +149,36 @@ class _Loop:
         self._process = os.getpid()  # first, because a child may inherit the lock held
         with self._lock:
             require(not self.is_stopped, "the client is closed")
-            loop = self._running_loop()
+            if not self._started.done():
+                self._start_thread()
+                self._wake.set()
+            loop = self._started.result()
             return asyncio.run_coroutine_threadsafe(run(), loop)
 
-    def _running_loop(self) -> asyncio.AbstractEventLoop:
+    def _start_thread(self) -> None:
+        """Starts the thread, unless this process has it."""
+        if self._thread_process == os.getpid():
+            return
+        self._wake = threading.Event()
+        thread = threading.Thread(target=self._run, name="sluice_client", daemon=True)
+        thread.start()
+        self._thread = thread
+        self._thread_process = os.getpid()
+
+    def _run(self) -> None:
         async def serve() -> None:
             self._started.set_result(asyncio.get_running_loop())
             await self._stop.wait()
 
-        if self._thread is None:
-            thread = threading.Thread(
-                target=lambda: asyncio.run(serve()), name="sluice_client", daemon=True
-            )
-            thread.start()
-            self._thread = thread
-        return self._started.result()
+        self._wake.wait()
+        if self.is_stopped:
+            return
+        try:
+            asyncio.run(serve())
+        except RuntimeError:
+            # To clean up, asyncio starts a thread, which it may not get at the exit.
+            if not self.is_stopped:
+                raise
 
     def call(self, work: Callable[[], Awaitable[_T]]) -> _T:
         elsewhere = threading.current_thread() is not self._thread
@@ -154,9 +194,11 @@ class _Loop:
     def stop_if_unused(self) -> bool:
         """Reports whether there was no work, and then accepts none."""
         with self._lock:
-            if self._thread is None:
-                self.is_stopped = True
-            return self._thread is None
+            if self._wake.is_set():
+                return False
+            self.is_stopped = True
+            self._wake.set()
+            return True
 
     def stop(self) -> None:
         with self._lock:
@@ -164,6 +206,18 @@ class _Loop:
             self._started.result().call_soon_threadsafe(self._stop.set)
         if self._thread:
             self._thread.join(1)  # a name lookup cannot be interrupted
+
+
+_early_loops: weakref.WeakSet[_Loop] = weakref.WeakSet()
+
+
+def _restart_idle_threads() -> None:
+    for loop in _early_loops:
+        loop.start_idle_thread()
+
+
+if hasattr(os, "register_at_fork"):  # Windows has no fork
+    os.register_at_fork(after_in_child=_restart_idle_threads)
 
 
 @final

@@ -1,4 +1,4 @@
-"""Tests forks and further event loops. They need SLUICE_URL and AEP_TOKEN."""
+"""Tests forks, threads and event loops. They need SLUICE_URL and AEP_TOKEN."""
 
 import os
 import subprocess
@@ -9,7 +9,8 @@ from sluice_client import blocking
 from sluice_client._events import new_id
 
 PRELUDE = """
-import asyncio, os, sys
+import asyncio, atexit, os, sys, threading
+from concurrent.futures import ThreadPoolExecutor
 from sluice_client import SluiceError, blocking, connect
 
 def in_child(work):
@@ -24,6 +25,21 @@ def in_child(work):
 async def job(name):
     await client.session(name).emit("session.started")
     await client.flush()
+
+def on_thread(work):
+    return asyncio.to_thread(asyncio.run, work)
+"""
+
+# Any Python then behaves as 3.12.2 does, once at_exit's function runs.
+NO_THREADS_AT_EXIT = """
+blocking._NEEDS_THREAD_EARLY = True
+
+def refuse(thread):
+    raise RuntimeError("can't create new thread at interpreter shutdown")
+
+def at_exit(work):
+    atexit.register(work)
+    atexit.register(setattr, threading.Thread, "start", refuse)
 """
 
 
@@ -66,7 +82,7 @@ asyncio.run(client.close())
 """
         self.run_program(program, "first", "left", "third", "last")
 
-    def test_a_second_loop_beside_the_first_gets_an_error(self) -> None:
+    def test_a_loop_that_keeps_the_first_from_running_gets_an_error(self) -> None:
         program = """
 client = connect(agent=agent)
 first = asyncio.new_event_loop()
@@ -78,6 +94,133 @@ except SluiceError as error:
 first.run_until_complete(client.close())
 """
         self.assertRegex(self.run_program(program, "first"), "^usage .*another event")
+
+    def test_a_later_loop_closes_a_client_that_has_handled_a_command(self) -> None:
+        program = """
+client = connect(commands={"control.pause": lambda _: None}, on_problem=lambda _: None)
+async def main():
+    await client.session(agent + "a").emit("session.started")
+    await client.flush()
+    async with connect() as operator:
+        await operator.command(agent + "a", "control.pause")
+asyncio.run(main())
+asyncio.run(client.close())
+"""
+        self.run_program(program)
+
+    def test_a_thread_publishes_while_the_first_loop_waits_for_it(
+        self,
+    ) -> None:  # R4452
+        program = """
+client = connect(agent=agent)
+async def everything():
+    session = client.session(agent + "thread")
+    await session.emit("session.started")
+    async with session.reply() as reply:
+        await reply.write("one")
+        await reply.write("two")
+    await session.release()
+    await client.send({
+        "aep": "0.1", "id": agent, "type": "session.started", "time": "2026-01-01T00:00:00Z",
+        "source": "urn:test", "agent": agent, "session": agent + "sent", "seq": 0,
+    })
+async def main():
+    await job(agent + "first")
+    ThreadPoolExecutor().submit(asyncio.run, everything()).result()
+    await client.close()
+asyncio.run(main())
+"""
+        self.run_program(program, "first", "sent", *["thread"] * 4)
+
+    def test_threads_share_a_small_queue_and_keep_the_order(self) -> None:  # R4452
+        program = """
+sys.setswitchinterval(1e-5)
+client = connect(agent=agent, max_pending=20_000)
+session = client.session(agent + "s")
+async def burst():
+    for _ in range(200):
+        await session.emit("progress.status")
+    await client.flush()
+async def main():
+    await session.emit("session.started")
+    await asyncio.gather(burst(), *(on_thread(burst()) for _ in range(3)))
+    items = client.follow({"session": session.name}, cursor="start")
+    for seq in range(801):
+        assert (await anext(items)).event["seq"] == seq
+    await items.aclose()
+    await client.close()
+asyncio.run(main())
+"""
+        self.run_program(program, *["s"] * 801)
+
+    def test_a_thread_asks_and_its_text_outlives_its_loop(self) -> None:  # R4452
+        program = """
+client = connect()
+session = client.session()
+async def main():
+    items = client.follow({"session": session.name}, cursor="start")
+    reply = session.reply()
+    await reply.write("one")
+    await on_thread(reply.write("two"))
+    for _ in range(2):
+        print((await anext(items)).event["data"]["text"])
+    asking = asyncio.create_task(on_thread(session.ask("Deploy?", options=["yes"])))
+    question = (await anext(items)).event
+    answer = {"answer": {"option": "yes"}}
+    await client.command(session.name, "control.attention.respond", answer, question=question)
+    print((await asking).option)
+    await items.aclose()
+    await client.close()
+asyncio.run(main())
+"""
+        self.assertEqual(self.run_program(program), "one\ntwo\nyes\n")
+
+    def test_a_waiting_thread_takes_over_from_a_loop_that_ends(self) -> None:  # R4452
+        program = """
+client = connect(agent=agent, on_problem=lambda _: None)
+async def main():
+    await client.session(agent + "first").emit("session.started")
+    waiter = ThreadPoolExecutor().submit(asyncio.run, job(agent + "thread"))
+    while not client._outbox.waiting:
+        threading.Event().wait(0.01)
+    return waiter
+asyncio.run(main()).result()
+"""
+        self.run_program(program, "first", "thread")
+
+    def test_on_problem_may_wait_for_a_thread_that_publishes(self) -> None:  # R4452
+        program = """
+def tell(problem):
+    emit = client.session(agent + problem.kind).emit("session.started")
+    ThreadPoolExecutor().submit(asyncio.run, emit).result()
+client = connect(agent=agent, on_problem=tell)
+async def main():
+    await client.send({"id": "invalid", "type": "x.y"})
+    await asyncio.gather(client.flush(), return_exceptions=True)
+    await client.close()
+asyncio.run(main())
+"""
+        self.run_program(program, "refused")
+
+    def test_a_first_use_at_the_exit_delivers(self) -> None:  # R4452
+        program = """
+url = os.environ["SLUICE_URL"].replace("127.0.0.1", "localhost")
+plain = blocking.connect(url, lambda: os.environ["AEP_TOKEN"], agent=agent)
+def report(name):
+    at_exit(lambda: plain.session(agent + name).emit("session.ended"))
+in_child(lambda: report("child"))
+report("parent")
+"""
+        self.run_program(NO_THREADS_AT_EXIT + program, "child", "parent")
+
+    def test_closing_an_unused_client_ends_its_idle_thread(self) -> None:
+        program = """
+plain = blocking.connect()
+(idle,) = set(threading.enumerate()) - {threading.current_thread()}
+plain.close()
+idle.join()
+"""
+        self.run_program(NO_THREADS_AT_EXIT + program)
 
     def test_a_child_cannot_publish_what_its_parent_has_queued(self) -> None:
         program = """
