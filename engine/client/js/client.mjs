@@ -394,11 +394,21 @@ const endpointOf = ({ hostname, port, protocol }) => ({ host: hostname.replace(/
 /** Reports whether a host, as URL spells it, means this machine. That is wider than isLoopback, which lets a token travel unencrypted. @param {string} host */
 const isLocal = (host) => /^((.+\.)?localhost\.?|127(\.\d+){3}|0\.0\.0\.0|::1?|::ffff:(7f\w\w:\w+|0:0))$/.test(host);
 
-/** Reports whether no proxy applies to the relay, whichever the environment names. @param {string} address */
-function skipsProxies(address) {
-	if (!runtime) return false;
-	const { host, port } = endpointOf(new URL(address));
-	return isLocal(host) || isExempt(runtime.env.no_proxy || runtime.env.NO_PROXY || "", host, port);
+/**
+ * Returns the proxy that the environment names for the relay. It returns false if the way must be direct, and undefined if nothing is said.
+ * @param {URL} relay @returns {URL | false | undefined}
+ */
+function proxyFor(relay) {
+	if (!runtime) return undefined;
+	const { env } = runtime;
+	const { host, port } = endpointOf(relay);
+	if (isLocal(host) || isExempt(env.no_proxy || env.NO_PROXY || "", host, port)) return false;
+	const given = relay.protocol === "https:" ? env.https_proxy || env.HTTPS_PROXY : env.http_proxy || env.HTTP_PROXY;
+	if (!given) return undefined;
+	// Unescaped, these characters would turn a part of the password into the host, or spoil the login.
+	const unescaped = /[/\\?#]|%(?![\da-f]{2})/gi;
+	const escaped = given.trim().replace(/^(\w+:\/\/)?(.*@)?/s, (_, scheme = "http://", login = "") => scheme + login.replace(unescaped, encodeURIComponent));
+	return /^https?:/i.test(escaped) && URL.canParse(escaped) && new URL(escaped);
 }
 
 /** The options of a direct request or socket. Without them, Bun would send even a request for loopback to HTTP_PROXY. */
@@ -476,18 +486,6 @@ class Detour {
 	#dispatcher;
 	isUsed = false;
 
-	/** @param {string} address the relay's */
-	static find(address) {
-		if (!runtime) return undefined;
-		const { env } = runtime;
-		const relay = new URL(address);
-		const given = relay.protocol === "https:" ? env.https_proxy || env.HTTPS_PROXY : env.http_proxy || env.HTTP_PROXY;
-		if (!given) return undefined;
-		// Unescaped, these characters would turn a part of the password into the host.
-		const escaped = given.trim().replace(/^(\w+:\/\/)?(.*@)?/s, (_, scheme = "http://", login = "") => scheme + login.replace(/[/\\?#]/g, encodeURIComponent));
-		return /^https?:/i.test(escaped) && URL.canParse(escaped) ? new Detour(new URL(escaped), relay) : undefined;
-	}
-
 	/** @param {URL} proxy @param {URL} relay */
 	constructor(proxy, relay) {
 		this.proxy = proxy;
@@ -500,8 +498,8 @@ class Detour {
 		const isPlain = this.relay.protocol === "http:";
 		const isBunsFetch = this.#isBun && use === "fetch";
 		if (isBunsFetch && !isPlain) {
-			this.isUsed = true; // it obeys the variables by itself
-			return {};
+			this.isUsed = true;
+			return this.#proxyRoute(); // left to itself, Bun would use it too, but misread its login
 		}
 		// Node's dispatcher is an Agent unless the program, or NODE_USE_ENV_PROXY, has chosen a way of its own.
 		const kind = this.#isBun ? "Agent" : globalDispatcher().dispatcher?.constructor?.name;
@@ -710,8 +708,9 @@ class Relay {
 		this.source = `aep://${encodeURIComponent(this.host)}/agent/${encodeURIComponent(agent)}`;
 		this.timeout = timeout;
 		this.heartbeat = Math.ceil(Math.min(heartbeat, 25_000));
-		this.skipsProxies = skipsProxies(this.url);
-		this.detour = this.skipsProxies ? undefined : Detour.find(this.url);
+		const proxy = proxyFor(new URL(this.url));
+		this.skipsProxies = proxy === false;
+		this.detour = proxy ? new Detour(proxy, new URL(this.url)) : undefined;
 		/** @param {api.SluiceError} error */
 		this.report = (error) => void Promise.resolve(error).then(onProblem).catch((failure) => {
 			console.warn(`sluice: onProblem failed for "${error.message}":`, failure);
