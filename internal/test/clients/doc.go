@@ -35,7 +35,8 @@
 // waits for sleep, fails with the message fail, or emits an event of the type emit.
 //
 // Three kinds of path can stand between a client and its relay: a gateway has faults, a
-// link is slow or far, and a proxy takes CONNECT.
+// link is slow or far, and a proxy. The tests of proxies need names that are not loopback's,
+// so they run in a network of their own. routeTable has each client's route.
 //
 // Thread rule: a test's team and drivers belong to its goroutine.
 //

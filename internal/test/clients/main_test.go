@@ -17,6 +17,9 @@ const parallelTests = "8"
 
 var builtRelay = flag.String("clients.relay", "", "the path of a sluice program to use instead of building one")
 
+// programsVariable lists sluice and the Go driver, if an outer run of these tests has built them.
+const programsVariable = "CLIENTS_PROGRAMS"
+
 // Set by TestMain.
 var (
 	program  string // sluice
@@ -45,13 +48,17 @@ func TestMain(m *testing.M) {
 
 func prepare(dir string) (err error) {
 	program = *builtRelay
+	goDriver = filepath.Join(dir, "driver")
+	if built := filepath.SplitList(os.Getenv(programsVariable)); len(built) == 2 {
+		program, goDriver = built[0], built[1]
+		buildGoDriver = func() error { return nil }
+	}
 	if program == "" {
 		program = filepath.Join(dir, "sluice")
 		if err := testrelay.Build(program); err != nil {
 			return err
 		}
 	}
-	goDriver = filepath.Join(dir, "driver")
 	machine, err = setUp(filepath.Join(dir, "root"))
 	return err
 }

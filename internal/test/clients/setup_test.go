@@ -17,6 +17,12 @@ import (
 
 const fleet = "blue"
 
+// The relay's names in a test's own network. Only a proxy knows farName.
+const (
+	nearName = "near.test"
+	farName  = "far.test"
+)
+
 // issuerTable lets the tests sign tokens that expire on time.
 const issuerTable = "\n[[issuer]]\nkeys = 'key.pub'\nskew = '0s'\n"
 
@@ -58,7 +64,7 @@ func (s *setup) initialize() error {
 		return err
 	}
 	ca := testcert.NewCA()
-	ca.Issue(time.Now().AddDate(0, 1, 0), "127.0.0.1", elsewhere).Write(s.root)
+	ca.Issue(time.Now().AddDate(0, 1, 0), "127.0.0.1", "app.localhost", nearName, farName).Write(s.root)
 	if err := os.WriteFile(s.caFile, ca.PEM, 0o600); err != nil {
 		return err
 	}

@@ -23,13 +23,20 @@ type Relay struct {
 var settingPrefixes = []string{"AEP_", "AEPWS_", "FIREHOSE_", "SLUICE_"}
 
 // Command prepares a command that inherits none of the relay's variables, and
-// has those of env, as NAME=value.
+// has those of env, as NAME=value. A NAME alone removes that variable.
 func Command(name string, args []string, env ...string) *exec.Cmd {
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return slices.ContainsFunc(settingPrefixes, func(prefix string) bool { return strings.HasPrefix(v, prefix) })
 	})
 	cmd := exec.Command(name, args...)
-	cmd.Env = append(inherited, env...)
+	cmd.Env = inherited
+	for _, v := range env {
+		if strings.Contains(v, "=") {
+			cmd.Env = append(cmd.Env, v)
+			continue
+		}
+		cmd.Env = slices.DeleteFunc(cmd.Env, func(set string) bool { return strings.HasPrefix(set, v+"=") })
+	}
 	return cmd
 }
 
