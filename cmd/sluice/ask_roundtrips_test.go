@@ -28,3 +28,17 @@ func TestAskConnectsWhileItProbes(t *testing.T) {
 		t.Errorf("something was published: %s", list.Body)
 	}
 }
+
+// Whichever of the two is refused, the check is made and the question is published. Covers R4462.
+func TestAskWorksBehindNginxsLimit(t *testing.T) {
+	t.Parallel()
+	relaytest.EachConnLimit(t, func(t *testing.T, front func(string) string) {
+		for token, want := range map[string]string{"": "the relay has no token", cmdtest.Secret: "nobody answered"} {
+			env := []string{"AEP_TOKEN=" + token}
+			o := sluice.Run(t, nil, env, "ask", "--url", front(cmdtest.Serve(t, env...).Addr), "--timeout", "1s", "Deploy?")
+			if !strings.Contains(o.Stderr, want) {
+				t.Errorf("want %q: %+v", want, o)
+			}
+		}
+	})
+}

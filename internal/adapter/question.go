@@ -191,21 +191,24 @@ func RefusesCommands(ctx context.Context, relay *client.Relay) bool {
 
 // askIfRefusesCommands also reports whether asking again would give the same result.
 func askIfRefusesCommands(ctx context.Context, relay *client.Relay) (refuses, isFinal bool) {
-	req, err := relay.Request(ctx, http.MethodGet, "/connections", url.Values{"limit": {"0"}}, nil)
-	if err != nil {
-		return false, false
-	}
-	resp, err := relay.WithoutRedirects().Do(req)
-	if err != nil {
-		return false, false
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK {
-		return false, client.Refused(client.AnswerError(resp, client.ReadAnswer(resp), nil))
-	}
 	var page struct{ Relay struct{ Control *bool } }
-	err = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&page)
-	return err == nil && page.Relay.Control != nil && !*page.Relay.Control, err == nil
+	err := relay.InTurn(ctx, func() error {
+		req, err := relay.Request(ctx, http.MethodGet, "/connections", url.Values{"limit": {"0"}}, nil)
+		if err != nil {
+			return err
+		}
+		req.Close = true // an idle connection could take the room of the socket
+		resp, err := relay.WithoutRedirects().Do(req)
+		if err != nil {
+			return client.WithoutURL(err)
+		}
+		defer func() { _ = resp.Body.Close() }()
+		if resp.StatusCode != http.StatusOK {
+			return client.AnswerError(resp, client.ReadAnswer(resp), nil)
+		}
+		return json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&page)
+	})
+	return err == nil && page.Relay.Control != nil && !*page.Relay.Control, err == nil || client.Refused(err)
 }
 
 // onCommand queues a command from the relay. text is borrowed until return.

@@ -13,7 +13,8 @@
 //   - ReadFile, WriteFile and CursorFile keep positions between runs.
 //   - LoadLogins and ChangeLogins keep the addresses and tokens of a user's relays.
 //     An invitation in place of a token acts as a login that is not saved.
-//   - Start runs a step beside its caller. MakeRoom says when to repeat one alone.
+//   - Start runs a step beside its caller. Turns falls back to fewer steps at once
+//     where connections are limited.
 //   - Inbox passes messages from a reading goroutine to a handling one.
 //   - Replay decides whether a replay has come to its end.
 //   - Clean makes a peer's text safe for a terminal.

@@ -1,11 +1,6 @@
 package client
 
-import (
-	"context"
-	"errors"
-	"net/http"
-	"time"
-)
+import "context"
 
 // Task is a step that runs while its caller does something else, so that their round trips
 // overlap. Any goroutine may use it.
@@ -40,30 +35,4 @@ func (t *Task[T]) Wait() (T, error) {
 func (t *Task[T]) Stop() {
 	t.cancel()
 	<-t.done
-}
-
-// closeLag is how long the relay gets to notice a closed connection. Another loop may read the next request.
-const closeLag = 200 * time.Millisecond
-
-// releaseKey is the context key of a func().
-type releaseKey struct{}
-
-// WithRelease returns a context for which [MakeRoom] calls release. That function closes the
-// connections that were opened ahead of their use. Any goroutine may call it, more than once.
-func WithRelease(ctx context.Context, release func()) context.Context {
-	return context.WithValue(ctx, releaseKey{}, release)
-}
-
-// MakeRoom reports whether a step is worth repeating because the steps beside it may have
-// used up the token's max_connections. If so, it first calls the function of [WithRelease],
-// and waits briefly.
-func MakeRoom(ctx context.Context, err error) bool {
-	busy, ok := errors.AsType[*Busy](err)
-	if !ok || busy.Status != http.StatusTooManyRequests {
-		return false
-	}
-	if release, ok := ctx.Value(releaseKey{}).(func()); ok {
-		release()
-	}
-	return Pause(ctx, closeLag) == nil
 }

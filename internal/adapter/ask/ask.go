@@ -63,12 +63,21 @@ func Run(ctx context.Context, q hooks.Query, cfg Config) (hooks.Verdict, error) 
 	// Other askers on this machine must not make a dead one count as heard (R2256).
 	source, host := adapter.Source(hooks.InquiryAgent + "/" + outbox.NewID())
 	a := &asker{Config: cfg, source: source, link: openLink(cfg.Relay, host, cfg.Notice)}
-	defer a.link.abandon()
-	// The link connects meanwhile, but publishes nothing that nobody could answer (R4253).
+	defer func() { a.link.abandon() }()
+	// The link connects meanwhile, but publishes nothing that nobody could answer (R4253). If there
+	// is room for only one connection, the request goes first.
 	probe, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	gaveWay := false
+	probe = client.WithRelease(probe, func() {
+		a.link.abandon()
+		gaveWay = true
+	})
 	if adapter.RefusesCommands(probe, cfg.Relay) {
 		return hooks.Verdict{}, errNoCommands
+	}
+	if gaveWay {
+		a.link = openLink(cfg.Relay, host, cfg.Notice)
 	}
 	a.Names.Capture, a.Names.AttentionCapture = "redacted", "redacted"
 

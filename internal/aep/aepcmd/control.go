@@ -178,6 +178,7 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	if err := cmdline.NoArguments(cmd); err != nil && typ != publish.TypeSay {
 		return err
 	}
+	ctx = client.WithTurns(ctx)
 	if cmd.String(orderSession) == "" && !cmd.IsSet(orderFilter) {
 		const problem = "--" + orderSession + " is missing"
 		if typ == publish.TypeRespond {

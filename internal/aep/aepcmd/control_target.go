@@ -124,11 +124,6 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	// Only the session's row says whether this is needed, and by then it would take a new connection.
 	owners := client.Start(ctx, func(ctx context.Context) (sessions.AnswersFor, error) { return a.fetchAnswersFor(ctx, cmd) })
 	defer owners.Stop()
-	spare := o.Spare
-	ctx = client.WithRelease(ctx, func() {
-		spare.Close()
-		_, _ = owners.Wait() // its stream ends with the first frame
-	})
 	s, err := a.findTarget(ctx, cmd, o.Session)
 	switch {
 	case errors.Is(err, errNoSession), err == nil && s.OpenQuestions == 0:
@@ -139,10 +134,7 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	if s.Owner == "" {
 		owners.Stop()
 	}
-	mine, err := owners.Wait()
-	if s.Owner != "" && client.MakeRoom(ctx, err) {
-		mine = a.answersFor(ctx, cmd, s)
-	}
+	mine, _ := owners.Wait() // the relay decides in any case
 	// The relay would refuse the answer. Say so before the user reads and types.
 	if !mine.Covers(s) {
 		return o, shown, fmt.Errorf("control: session %q belongs to %q, and your token may not answer for them "+

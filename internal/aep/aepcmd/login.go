@@ -157,13 +157,10 @@ func (a *app) acceptInvitation(ctx context.Context, cmd *cli.Command, address st
 // tryInvitedTokens tries both tokens at the same time. The error is that of the person's token, if any.
 func tryInvitedTokens(ctx context.Context, relay *client.Relay, login client.Login) error {
 	person, adapter := relay.WithSavedToken(login.Token), relay.WithSavedToken(login.AdapterToken)
-	second := client.Start(ctx, func(ctx context.Context) ([]string, error) { return publish.Rights(ctx, adapter) })
+	ctx = client.WithTurns(ctx)
+	second := client.Start(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, greet(ctx, adapter) })
 	defer second.Stop()
-	err := tryInvitedToken(ctx, person)
-	if client.MakeRoom(client.WithRelease(ctx, second.Stop), err) {
-		err = tryInvitedToken(ctx, person)
-	}
-	if err != nil {
+	if err := tryInvitedToken(ctx, person); err != nil {
 		return err
 	}
 	if _, err := second.Wait(); err != nil {
@@ -175,7 +172,7 @@ func tryInvitedTokens(ctx context.Context, relay *client.Relay, login client.Log
 // tryInvitedToken returns nil if the relay accepts r's token.
 func tryInvitedToken(ctx context.Context, r *client.Relay) error {
 	for try := 1; ; try++ {
-		_, err := publish.Rights(ctx, r)
+		err := greet(ctx, r)
 		if refusal, ok := errors.AsType[*client.Refusal](err); !ok || refusal.Status != 401 {
 			return err
 		}
@@ -183,6 +180,14 @@ func tryInvitedToken(ctx context.Context, r *client.Relay) error {
 			return errors.New("the relay refuses this invitation; it may have been revoked or replaced, so ask for a new one")
 		}
 	}
+}
+
+// greet exchanges hellos with the relay.
+func greet(ctx context.Context, r *client.Relay) error {
+	return r.InTurn(ctx, func() error {
+		_, err := publish.Rights(ctx, r)
+		return err
+	})
 }
 
 // readInvitation returns the text that should hold an invitation. On a terminal it

@@ -50,6 +50,7 @@ func (a *app) findTarget(ctx context.Context, cmd *cli.Command, name string) (se
 
 // listFor lists the sessions whose ID is name, or all if there are none.
 func (a *app) listFor(ctx context.Context, cmd *cli.Command, name string) (sessions.List, error) {
+	ctx = client.WithTurns(ctx)
 	listAll := func(ctx context.Context) (sessions.List, error) {
 		return a.fetchCurrent(ctx, cmd, sessions.NoLimit, sessionsTimeout)
 	}

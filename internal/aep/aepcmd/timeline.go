@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/timeline"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
@@ -98,6 +99,7 @@ func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
 		err = a.timelineRelay(ctx, cmd, b, session)
 	}
 	if errors.Is(err, errNoEvents) {
+		ctx := client.WithTurns(ctx) // the lookup's connections may still count when the next request comes
 		if s, findErr := a.findSession(ctx, cmd, session); findErr == nil && s.Name != session {
 			b = timeline.New(s.Name)
 			err = a.timelineRelay(ctx, cmd, b, s.Name)

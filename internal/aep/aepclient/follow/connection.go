@@ -25,6 +25,7 @@ func (f *follower) read(ctx context.Context, r *request) error {
 			return f.stream(ctx, r, emit)
 		}
 		if d == nil {
+			f.o.Relay.HTTP.CloseIdleConnections() // a socket cannot reuse them, and may need their room
 			d = startDialing(ctx, f.o.Relay)
 		}
 		return f.socket(ctx, d, r, emit)

@@ -20,3 +20,17 @@ func TestFirstSocketOpensDuringDiscovery(t *testing.T) {
 		t.Errorf("error %v, requests %q", err, gate.Requests())
 	}
 }
+
+// The discovery's idle connection must not keep the socket out. Covers R4462.
+func TestSocketWorksWithOneConnection(t *testing.T) {
+	t.Parallel()
+	relay := testrelay.SpawnKilled(t)
+	mustPublish(t, relay.Addr, round(1, 0)...)
+	front := strings.TrimPrefix(relaytest.StartOneConnection(t, relay.Addr), "http://")
+	c := newCollector()
+	r := startFollow(t, Options{Relay: at(t, front), Socket: true, All: true}, c)
+	c.awaitEvents(t, 1)
+	if err := r.end(t); err != nil {
+		t.Error(err)
+	}
+}

@@ -170,12 +170,11 @@ func Command(ctx context.Context, relay *client.Relay, o Order) (Result, error) 
 		return Result{}, fmt.Errorf("%w: %w", ErrFinal, err)
 	}
 	c := &command{
-		relay: relay.WithoutRedirects(), order: o, text: text, result: Result{ID: o.ID}, begun: time.Now(),
+		relay: relay.WithoutRedirects(), order: o, text: text, result: Result{ID: o.ID},
 		window: time.NewTimer(o.Window), outage: newOutage(o.Window, o.Notice),
 	}
 	defer c.window.Stop()
-	for {
-		done, err := c.connection(ctx)
+	for done, err := c.firstConnection(ctx); ; done, err = c.connection(ctx) {
 		switch {
 		case done:
 			return c.result, nil
@@ -214,6 +213,18 @@ type command struct {
 	routed  int    // copies that may have arrived: sent, and not refused for certain
 	claimed bool   // a refusal has shown that the session has an agent
 	retried string // code of the last refusal that was retried
+}
+
+// firstConnection is connection, but takes turns with the caller's other steps if connections
+// are limited. Nothing is sent until then, so the wait does not use up the window.
+func (c *command) firstConnection(ctx context.Context) (done bool, err error) {
+	err = c.relay.InTurn(ctx, func() (err error) {
+		c.begun = time.Now()
+		c.window.Reset(c.order.Window)
+		done, err = c.connection(ctx)
+		return err
+	})
+	return done, err
 }
 
 // connection continues the command on a new connection. done reports whether

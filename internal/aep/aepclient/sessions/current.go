@@ -43,6 +43,7 @@ func (s Session) key() key { return key{s.Fleet, s.Name} }
 // been quiet for a day has a claim but no row, and a list with since has all that ever were.
 // So three requests run at the same time (R4250).
 func FetchCurrent(ctx context.Context, r *client.Relay, limit int) (List, error) {
+	ctx = client.WithTurns(ctx)
 	snapshot := client.Start(ctx, func(ctx context.Context) ([]Session, error) { return fetchSnapshot(ctx, r, "") })
 	defer snapshot.Stop()
 	claims := client.Start(ctx, func(ctx context.Context) ([]publish.RosterEntry, error) { return fetchRoster(ctx, r) })
@@ -57,12 +58,6 @@ func FetchCurrent(ctx context.Context, r *client.Relay, limit int) (List, error)
 	}
 	rows, rowsErr := snapshot.Wait()
 	roster, rosterErr := claims.Wait()
-	if client.MakeRoom(ctx, rowsErr) {
-		rows, rowsErr = fetchSnapshot(ctx, r, "")
-	}
-	if client.MakeRoom(ctx, rosterErr) {
-		roster, rosterErr = fetchRoster(ctx, r)
-	}
 	if rowsErr != nil {
 		rows, rowsErr = searchRows(ctx, r, "")
 	}
@@ -150,10 +145,14 @@ func (c *collector) moveToFront(first []Session) {
 	}
 }
 
-func fetchRoster(ctx context.Context, r *client.Relay) ([]publish.RosterEntry, error) {
-	ctx, cancel := client.WithSilenceTimeout(ctx, streamTimeout, context.DeadlineExceeded)
-	defer cancel()
-	return publish.Roster(ctx, r.Observed())
+func fetchRoster(ctx context.Context, r *client.Relay) (roster []publish.RosterEntry, err error) {
+	err = r.InTurn(ctx, func() (err error) {
+		ctx, cancel := client.WithSilenceTimeout(ctx, streamTimeout, context.DeadlineExceeded)
+		defer cancel()
+		roster, err = publish.Roster(ctx, r.Observed())
+		return err
+	})
+	return roster, err
 }
 
 // addClaims adds the connected sessions that have no row.
@@ -218,9 +217,6 @@ func (c *collector) searchClaims(ctx context.Context, rosterErr error) error {
 // fetchRows returns the rows of the sessions whose events all match a filter, which may be "".
 func fetchRows(ctx context.Context, r *client.Relay, filter string) ([]Session, error) {
 	rows, err := fetchSnapshot(ctx, r, filter)
-	if client.MakeRoom(ctx, err) {
-		rows, err = fetchSnapshot(ctx, r, filter)
-	}
 	if err != nil {
 		return searchRows(ctx, r, filter)
 	}
@@ -229,11 +225,13 @@ func fetchRows(ctx context.Context, r *client.Relay, filter string) ([]Session, 
 
 // fetchSnapshot returns the first snapshot of a watch.
 func fetchSnapshot(ctx context.Context, r *client.Relay, filter string) (rows []Session, err error) {
-	ctx, cancel := client.WithSilenceTimeout(ctx, streamTimeout, context.DeadlineExceeded)
-	defer cancel()
 	var first firstSnapshot
 	w := watch{relay: r, events: filter, watcher: &first, silence: maxSilence}
-	err = w.attempt(ctx, func() {}) // it never returns nil
+	err = r.InTurn(ctx, func() error {
+		ctx, cancel := client.WithSilenceTimeout(ctx, streamTimeout, context.DeadlineExceeded)
+		defer cancel()
+		return w.attempt(ctx, func() {}) // it never returns nil
+	})
 	if first.rows == nil {
 		return nil, err
 	}

@@ -103,7 +103,15 @@ func ask(ctx context.Context, r *client.Relay, method, path string, query url.Va
 }
 
 // askUpTo is ask for a response of up to maxBytes.
-func askUpTo(ctx context.Context, r *client.Relay, method, path string, query url.Values, missing string, maxBytes int) ([]byte, error) {
+func askUpTo(ctx context.Context, r *client.Relay, method, path string, query url.Values, missing string, maxBytes int) (body []byte, err error) {
+	err = r.InTurn(ctx, func() (err error) {
+		body, err = askOnce(ctx, r, method, path, query, missing, maxBytes)
+		return err
+	})
+	return body, err
+}
+
+func askOnce(ctx context.Context, r *client.Relay, method, path string, query url.Values, missing string, maxBytes int) ([]byte, error) {
 	req, err := r.Request(ctx, method, path, query, nil)
 	if err != nil {
 		return nil, err

@@ -26,7 +26,8 @@ func (a AnswersFor) Covers(s Session) bool {
 func FetchAnswersFor(ctx context.Context, r *client.Relay) (AnswersFor, error) {
 	var first firstFrame
 	w := watch{relay: r, filter: Filter{"state": {"waiting"}}, watcher: &first, silence: maxSilence}
-	if err := w.attempt(ctx, func() {}); !errors.Is(err, errEnough) {
+	err := r.InTurn(ctx, func() error { return w.attempt(ctx, func() {}) })
+	if !errors.Is(err, errEnough) {
 		return nil, err
 	}
 	return first.answersFor, nil

@@ -73,11 +73,7 @@ func questionFilter(session string) string {
 // replay passes on the events of a finite stream, with its duplicates. take borrows
 // the text until it returns.
 func replay(ctx context.Context, r *client.Relay, query url.Values, take func(text []byte)) error {
-	err := replayOnce(ctx, r, query, take)
-	if client.MakeRoom(ctx, err) {
-		return replayOnce(ctx, r, query, take)
-	}
-	return err
+	return r.InTurn(ctx, func() error { return replayOnce(ctx, r, query, take) })
 }
 
 func replayOnce(ctx context.Context, r *client.Relay, query url.Values, take func(text []byte)) error {

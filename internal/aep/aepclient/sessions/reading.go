@@ -83,22 +83,24 @@ func (q *Reading) Fetch(ctx context.Context, r *client.Relay, session string) er
 	// No place has all texts. The row outlasts trims, but has only open questions. The
 	// buffer outlasts the history's trims, but leaves out a repeated source and ID.
 	fromReplay := func(query url.Values) textSource {
-		return func(awaitTurn func()) error {
-			return replay(ctx, r, query, func(text []byte) {
-				awaitTurn()
-				q.add(text)
+		return func(ctx context.Context, mayAdd func() bool) error {
+			err := replay(ctx, r, query, func(text []byte) {
+				if mayAdd() {
+					q.add(text)
+				}
 			})
+			return cmp.Or(err, ctx.Err()) // texts may have been left out
 		}
 	}
 	sources := []textSource{
-		func(func()) error { return q.fetchRow(ctx, r, session) }, // nothing comes before it
+		func(ctx context.Context, _ func() bool) error { return q.fetchRow(ctx, r, session) }, // nothing comes before it
 		fromReplay(inBuffer(session)),
 		fromReplay(inLog(session)),
 	}
 	for {
 		var failed []textSource
 		var failure error
-		for i, err := range readTogether(sources) {
+		for i, err := range readTogether(ctx, sources) {
 			if err != nil && !client.Refused(err) {
 				failed = append(failed, sources[i])
 				failure = cmp.Or(failure, err)
@@ -111,25 +113,42 @@ func (q *Reading) Fetch(ctx context.Context, r *client.Relay, session string) er
 	}
 }
 
-// textSource reads the texts in one place. It calls awaitTurn before it changes the Reading.
-type textSource func(awaitTurn func()) error
+// textSource reads the texts in one place. It calls mayAdd before it changes the Reading. That waits
+// for the earlier sources, and returns false if ctx ends first.
+type textSource func(ctx context.Context, mayAdd func() bool) error
 
 // readTogether sends all requests at once, and returns the error of each. The first text decides
-// the digest, so a source gets its turn when all earlier ones have returned.
-func readTogether(sources []textSource) []error {
+// the digest, so a source adds its texts when all earlier ones have returned.
+//
+// Until then it holds a connection, which an earlier one may need. So if any request is refused for
+// lack of room, all give up, and those that had not finished are read one after another.
+func readTogether(ctx context.Context, sources []textSource) []error {
+	together, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	together = client.WithRelease(together, giveUp)
 	errs := make([]error, len(sources))
-	awaitAll := func() {}
+	last := make(chan struct{})
+	close(last)
 	for i, read := range sources {
-		awaitTurn := awaitAll
-		done := make(chan struct{})
-		awaitAll = func() { <-done }
+		earlier, done := last, make(chan struct{})
+		last = done
 		go func() {
 			defer close(done)
-			errs[i] = read(awaitTurn)
-			awaitTurn()
+			errs[i] = read(together, func() bool {
+				select {
+				case <-earlier:
+					return true
+				case <-together.Done():
+					return false
+				}
+			})
+			<-earlier
+			if errs[i] != nil && together.Err() != nil && ctx.Err() == nil {
+				errs[i] = read(ctx, func() bool { return true })
+			}
 		}()
 	}
-	awaitAll()
+	<-last
 	return errs
 }
 

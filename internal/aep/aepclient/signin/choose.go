@@ -78,6 +78,7 @@ func findBoard(ctx context.Context, r *client.Relay) error {
 	if err != nil {
 		return err
 	}
+	req.Close = true // the socket that follows cannot reuse the connection, and may need its room
 	resp, err := r.WithoutRedirects().Do(req)
 	if err != nil {
 		return client.WithoutURL(err)

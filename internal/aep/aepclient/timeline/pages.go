@@ -62,6 +62,14 @@ func (b *Builder) fetchPages(ctx context.Context, r *client.Relay, fleet string)
 
 // fetchPage returns the zero page if the relay does not serve the route.
 func fetchPage(ctx context.Context, r *client.Relay, query url.Values) (p page, err error) {
+	err = r.InTurn(ctx, func() (err error) {
+		p, err = fetchPageOnce(ctx, r, query)
+		return err
+	})
+	return p, err
+}
+
+func fetchPageOnce(ctx context.Context, r *client.Relay, query url.Values) (p page, err error) {
 	req, err := r.Request(ctx, http.MethodGet, "/sessions/events", query, nil)
 	if err != nil {
 		return p, err
