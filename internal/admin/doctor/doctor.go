@@ -98,6 +98,7 @@ type Options struct {
 type doctor struct {
 	Options
 	http *http.Client // follows no redirect (DOCTOR-3)
+	room *room        // its transport
 
 	report Report
 	dead   string // why the remaining checks are skipped
@@ -112,14 +113,15 @@ type doctor struct {
 	metrics    map[string]float64 // of the admin listener, nil if they were not read
 	loopSilent bool               // a loop did not answer for the metrics
 
-	date   http.Header // response headers, for the clock check
-	sent   time.Time   // when that request was sent
-	got    time.Time   // and answered
-	open   bool        // the relay asks for no token
-	boot   string      // of the discovery document
-	stream *stream     // for the heartbeat
-	socket *socket     // for the heartbeat
-	close  []func()    // cleanups to run at the end
+	date                   http.Header     // response headers, for the clock check
+	sent                   time.Time       // when that request was sent
+	got                    time.Time       // and answered
+	open                   bool            // the relay asks for no token
+	boot                   string          // of the discovery document
+	stream                 *stream         // for the heartbeat
+	socket                 *socket         // for the heartbeat
+	keptStream, keptSocket *keptConnection // the same two
+	close                  []func()        // cleanups to run at the end
 }
 
 // finding is a verdict with its texts, before the runner adds the rest.
@@ -149,6 +151,8 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		o.slow = slowAnswer
 	}
 	d := &doctor{Options: o, http: o.Relay.WithoutRedirects().HTTP, report: Report{Relay: o.Relay.String()}}
+	d.room = &room{base: d.http.Transport}
+	d.http.Transport = d.room
 	defer d.end()
 	if o.Settings != nil {
 		if err := d.run(ctx, "settings", func(context.Context) finding { return d.checkSettings() }); err != nil {

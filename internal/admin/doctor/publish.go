@@ -47,9 +47,17 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 	if err != nil {
 		w = nil // checkSocket reports this
 	}
+	var keptSocket *keptConnection
+	if w != nil {
+		keptSocket = d.room.keep(w.stop)
+	}
+	keptStream := d.room.keep(s.stop)
 	begin := time.Now()
-	if f := d.postEvent(ctx, testEvent(id, session, begin)); f.verdict != OK {
+	if f := d.postEvent(ctx, testEvent(id, session, begin)); f.verdict != OK || keptStream.closed() {
 		return f
+	}
+	if keptSocket.closed() {
+		w = nil
 	}
 	return d.awaitEvent(begin, id, s, w)
 }

@@ -179,6 +179,7 @@ func (d *doctor) checkSocket(ctx context.Context) finding {
 		return fail("no pong on the WebSocket: "+err.Error(), "a proxy buffers messages: see the proxy's settings for WebSockets")
 	}
 	d.socket = s
+	d.keptSocket = d.room.keep(s.stop)
 	return ok("upgraded, hello answered, ping and pong in %v", time.Since(begin).Round(10*time.Microsecond))
 }
 

@@ -194,6 +194,7 @@ func (d *doctor) checkStream(ctx context.Context) finding {
 		return fail("GET /stream: "+err.Error()+" before its first block", "see the logs of the relay and the reverse proxy")
 	}
 	d.stream = s
+	d.keptStream = d.room.keep(s.stop)
 	took := s.head + first.at.Sub(s.opened)
 	boot, opens := strings.CutPrefix(first.text, "open ")
 	behind := d.notes(s.header)
@@ -257,7 +258,7 @@ func (d *doctor) checkCompression(ctx context.Context) finding {
 
 // checkHeartbeat waits for the heartbeats that idle streams and WebSockets get
 // every 25 s (R274, R330).
-func (d *doctor) checkHeartbeat(context.Context) finding {
+func (d *doctor) checkHeartbeat(ctx context.Context) finding {
 	switch {
 	case d.Quick:
 		return skip("--quick skips this half-minute check")
@@ -278,12 +279,22 @@ func (d *doctor) checkHeartbeat(context.Context) finding {
 		}
 		return fail(fmt.Sprintf("%s after %v on %s", err, after, what), adviceCut)
 	}
+	if d.keptStream.closed() {
+		if f := d.checkStream(ctx); f.verdict == Fail {
+			return f
+		}
+	}
 	if s := d.stream; s != nil {
 		ping, err := s.next(s.opened.Add(wait), func(i streamItem) bool { return i.comment && i.text == "ping" })
 		if err != nil {
 			return late("the stream", s.opened, err)
 		}
 		seen = append(seen, fmt.Sprintf("stream after %v", ping.at.Sub(s.opened).Round(100*time.Millisecond)))
+	}
+	if d.keptSocket.closed() {
+		if f := d.checkSocket(ctx); f.verdict == Fail {
+			return f
+		}
 	}
 	if w := d.socket; w != nil {
 		f, err := w.next(w.opened.Add(wait), "ping")
