@@ -1,22 +1,23 @@
 package device
 
 import (
+	"context"
 	"errors"
-	"net/http"
 	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
+// If more than keptConnections were in use at once, the idle ones are closed
+// spareTime later. Other clients at this address may need them.
 const (
-	// busyRetries bounds how often a request is repeated because the relay had
-	// no connection for it, and maxBusyPause is the longest Retry-After to wait for.
-	busyRetries  = 6
-	maxBusyPause = 5 * time.Second
-	// If more than keptConnections were in use at once, the idle ones are closed
-	// spareTime later. Other clients at this address may need them.
 	keptConnections = 4
 	spareTime       = 2 * time.Second
 )
+
+// errGaveWay ends a long poll whose connection another request needs.
+var errGaveWay = errors.New("another request needs the long poll's connection")
 
 // concurrency counts the concurrent requests to a relay, each of which has a
 // connection (R4271). Any goroutine may use it.
@@ -24,21 +25,17 @@ type concurrency struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	running int
-	joined  int         // requests that began while another ran
-	spare   *time.Timer // closes the idle connections; nil until it is needed
+	spare   *time.Timer             // closes the idle connections; nil until it is needed
+	crowded time.Time               // when a request last needed room
+	endPoll context.CancelCauseFunc // ends the latest long poll; nil before the first
 }
 
-// enter counts a request until leave is called. leave reports whether another
-// request ran at the same time.
-func (c *concurrency) enter(closeIdle func()) (leave func() (shared bool)) {
+// enter counts a request until leave is called.
+func (c *concurrency) enter(closeIdle func()) (leave func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	before := c.joined
-	if c.running > 0 {
-		c.joined++
-	}
 	c.running++
-	return func() bool {
+	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.running > keptConnections {
@@ -48,19 +45,40 @@ func (c *concurrency) enter(closeIdle func()) (leave func() (shared bool)) {
 			c.spare.Reset(spareTime)
 		}
 		c.running--
-		return c.joined != before
 	}
 }
 
-// refusedConnection reports whether err is a brief refusal that also ended its
-// connection, as at a limit on connections, and returns how long to wait.
-func refusedConnection(err error) (pause time.Duration, ok bool) {
+// beginPoll reports whether a long poll may begin. If so, giveWay will call end.
+// A long poll could hold the only connection, so there is none for a while after a
+// refusal.
+func (c *concurrency) beginPoll(end context.CancelCauseFunc) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.endPoll = end
+	return time.Since(c.crowded) > speedLifetime
+}
+
+// giveWay uses fewer connections from now on, because a request was refused one.
+// It keeps the idle ones, which the next request reuses.
+func (p *peer) giveWay() {
+	p.uploads.narrow()
+	p.downloads.narrow()
+	c := &p.concurrency
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.crowded = time.Now()
+	if c.endPoll != nil {
+		c.endPoll(errGaveWay)
+	}
+}
+
+// refusedConnection reports whether err may come from a limit on connections, and
+// returns its Retry-After. The relay closes such a connection. A proxy may keep it
+// open, but has none of the relay's codes.
+func refusedConnection(err error) (wait time.Duration, ok bool) {
 	f, ok := errors.AsType[*Refusal](err)
-	if !ok || !f.closed || f.RetryAfter > maxBusyPause {
+	if !ok || f.RetryAfter > client.MaxCrowdedWait {
 		return 0, false
 	}
-	if f.Status != http.StatusTooManyRequests && f.Status != http.StatusServiceUnavailable {
-		return 0, false
-	}
-	return max(f.RetryAfter, minTarget), true
+	return f.RetryAfter, client.MayBeCrowded(f.Status) && (f.closed || f.Code == "")
 }

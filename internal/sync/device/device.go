@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
@@ -174,6 +175,7 @@ func (d *Device) RemoveRelay(url string) error {
 		return err
 	}
 	err = d.store.RemoveRelay(cmp.Or(known.URL, url))
+	_ = platform.Remove(d.lastChunksPath(known.ID)) // there may be none
 	d.wrote()
 	return err
 }

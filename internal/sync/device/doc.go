@@ -27,11 +27,13 @@
 // Over a connection with high latency, requests overlap: the chunks of all files share
 // a pool (pool.go), and several pushes (inflight.go) and pages (pager.go) are in
 // flight at once. Their number adapts to the time that they take (window.go) and to
-// the relay's limits (concurrency.go).
+// the relay's limits (concurrency.go). Files of several chunks are stored one after
+// another, so that a full relay has whole ones (fileorder.go).
 //
 // A blob is a manifest, stored as a row of the table "blob", and sealed chunks
 // named by their hashes (D50, D51). Every device that holds chunks uploads them.
-// A relay without room for chunks still gets the rows, but Sync fails (D47).
+// A relay without room for chunks still gets the rows, but Sync fails (D47). The last
+// chunks that it took show whether a restore has lost any (lastchunks.go).
 //
 // A re-key (D39) changes the database's owner in one transaction, and then the
 // file "credential"; directory.settle recovers from a crash in between. Syncs do
@@ -85,4 +87,6 @@
 //     stamps back, and newer edits would lose.
 //   - Deleting all chunks that no local manifest names: another device's chunks
 //     arrive before their manifest.
+//   - Uploading all files side by side, and deleting the incomplete ones when the
+//     relay is full: another device may count on those chunks.
 package device

@@ -95,6 +95,12 @@ func (l *link) blobs(ctx context.Context, atOnce bool) error {
 	if paused && !atOnce {
 		return nil
 	}
+	if err := l.verifyUploads(ctx); err != nil { // before this delivery replaces the record
+		return err
+	}
+	if rel, r, err = l.open(); err != nil {
+		return err
+	}
 	v := &delivery{d: l.d, r: r, relay: rel, progress: l.progress}
 	l.unsentFiles, err = v.all(ctx)
 	if err != nil {

@@ -35,6 +35,7 @@ type puller struct {
 	waits   bool      // the relay supports long polls (S52)
 	noWait  bool      // a long poll got 404; the next drain finds out why
 	plain   bool      // the next pull is a plain drain
+	verify  bool      // the next drain is followed by verifyUploads
 	checkAt time.Time // of the next check
 	pollAt  time.Time // earliest next pull, unless soon is set
 	endedAt time.Time // of the last drain that came to the end
@@ -81,6 +82,7 @@ func (p *puller) once(ctx context.Context) (time.Duration, error) {
 		p.waits = s.waits
 		p.noWait = false
 		p.plain = true
+		p.verify = true
 		p.checkAt = now.Add(checkEvery)
 	}
 	retryIn, err := l.untilRetry(rel)
@@ -127,7 +129,12 @@ func (p *puller) drain(ctx context.Context) (time.Duration, error) {
 	before := l.report.Rows
 	again, err := l.drain(ctx)
 	p.tell(l.report.Rows > before)
-	if again > 0 || l.forgot {
+	verifies := err == nil && p.verify
+	if verifies {
+		p.verify = false // a failure brings the next check
+		err = l.verifyUploads(ctx)
+	}
+	if again > 0 || l.forgot || verifies {
 		l.forgot = false
 		poke(p.push)
 	}
@@ -163,6 +170,11 @@ func (p *puller) wait(ctx context.Context, timeout time.Duration) (time.Duration
 	}
 	began := time.Now()
 	page, came, err := r.wait(ctx, rel.Cursor, d.o.PullEvents, timeout)
+	if errors.Is(err, errGaveWay) {
+		p.plain = true
+		p.pollAt = time.Now().Add(d.o.Pace)
+		return 0, nil
+	}
 	if _, missing := refused(err, http.StatusNotFound); missing {
 		p.plain, p.noWait = true, true
 		return 0, nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -46,6 +47,7 @@ type peer struct {
 	uplink                uplink
 	uploads, downloads    window
 	concurrency           concurrency
+	turns                 client.Turns
 }
 
 // remote is an HTTP client for one relay and one owner. Immutable. Its errors
@@ -273,11 +275,21 @@ func (r *remote) pull(ctx context.Context, after string, limit int) (page, error
 
 // wait is a pull that waits for an event (S52); came is false when none came
 // in timeout. If it is interrupted, the pulls that follow ask for fewer events.
+// The error is errGaveWay if connections are short.
 func (r *remote) wait(ctx context.Context, after string, limit int, timeout time.Duration) (p page, came bool, err error) {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	if !r.concurrency.beginPoll(end) {
+		return page{}, false, errGaveWay
+	}
 	query := r.owner()
 	query.Set("timeout", strconv.FormatInt(timeout.Milliseconds(), 10))
 	q := request{path: "/v1/events/wait", query: query, timeout: timeout + waitSlack, maxBytes: maxPageBytes}
-	return r.page(ctx, q, after, limit)
+	p, came, err = r.page(ctx, q, after, limit)
+	if err != nil && errors.Is(context.Cause(ctx), errGaveWay) {
+		err = errGaveWay
+	}
+	return p, came, err
 }
 
 // page completes q to ask for one page, and adjusts pullEvents.

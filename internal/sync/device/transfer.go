@@ -72,7 +72,7 @@ func (r *remote) call(ctx context.Context, timeout time.Duration, method, path s
 // error it returns the part of the response body that arrived.
 func (r *remote) send(ctx context.Context, q request, attempts int) (body []byte, err error) {
 	for range attempts {
-		body, err = r.attemptWhileBusy(ctx, q)
+		body, err = r.attemptInTurn(ctx, q)
 		cut, ok := errors.AsType[*interruptedError](err)
 		if !ok {
 			break
@@ -86,28 +86,20 @@ func (r *remote) send(ctx context.Context, q request, attempts int) (body []byte
 	return body, err
 }
 
-// attemptWhileBusy makes a request, and repeats it with fewer concurrent requests
-// for as long as the relay's refusal may be due to too many connections (R4271).
-func (r *remote) attemptWhileBusy(ctx context.Context, q request) ([]byte, error) {
-	for retries := 0; ; retries++ {
-		var body []byte
-		var shared bool
-		err := q.window.run(ctx, q.size, func() (err error) {
-			leave := r.concurrency.enter(r.http.CloseIdleConnections)
-			body, err = r.attempt(ctx, q)
-			shared = leave()
-			return err
-		})
-		pause, busy := refusedConnection(err)
-		if !busy || !shared || retries == busyRetries {
-			return body, err
-		}
-		r.uploads.narrow()
-		r.downloads.narrow()
-		if err := client.Pause(ctx, pause); err != nil {
-			return nil, err
-		}
+// attemptInTurn makes a request, and repeats it with fewer concurrent requests for
+// as long as a refusal may be due to too many connections (R4271).
+func (r *remote) attemptInTurn(ctx context.Context, q request) (body []byte, err error) {
+	attempt := func() (err error) {
+		defer r.concurrency.enter(r.http.CloseIdleConnections)()
+		body, err = r.attempt(ctx, q)
+		return err
 	}
+	err = r.turns.Run(ctx, client.Step{
+		Do:      func() error { return q.window.run(ctx, q.size, attempt) },
+		Crowded: refusedConnection,
+		GiveWay: r.giveWay,
+	})
+	return body, err
 }
 
 // attempt makes a request once, and marks its error if it was interrupted.

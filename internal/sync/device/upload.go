@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,8 +38,10 @@ type delivery struct {
 	skipped   unsent
 	delivered int64
 
-	// Atomic.
+	// Safe for any goroutine.
 	noRoom atomic.Int64 // files that found none
+	order  fileOrder
+	record uploadRecord
 }
 
 // all uploads the locally stored chunks of the blobs that are queued for the relay
@@ -46,17 +49,17 @@ type delivery struct {
 // refusal names the blobs that got a 413 or are damaged here. They hold up no
 // others, which may be smaller or have smaller chunks.
 func (v *delivery) all(ctx context.Context) (refusal, err error) {
+	v.record = uploadRecord{d: v.d, relay: v.relay.ID, last: v.d.loadLastChunks(v.relay)}
 	p := newPool(ctx)
 	err = v.addAll(ctx, p)
 	if err := cmp.Or(p.close(), err); err != nil {
 		return nil, err
 	}
-	return v.skipped.err(v.relay.Blobs-v.delivered, "files"), nil
+	return v.skipped.err(v.relay.Blobs-v.delivered, "files"), v.record.finish(ctx, v.r)
 }
 
 // addAll adds the queued blobs to a pool, until maxStuck have found no room.
 func (v *delivery) addAll(ctx context.Context, p *pool) error {
-	room := &room{r: v.r}
 	for after := ""; ; {
 		queued, err := v.d.store.QueuedBlobs(v.relay.ID, after, blobsPerRead)
 		if err != nil {
@@ -67,7 +70,7 @@ func (v *delivery) addAll(ctx context.Context, p *pool) error {
 			if err != nil {
 				return err
 			}
-			if !room.shares(p, m) || v.noRoom.Load() > 0 {
+			if v.noRoom.Load() > 0 {
 				p.wait()
 			}
 			if v.noRoom.Load() >= maxStuck {
@@ -102,6 +105,7 @@ func (v *delivery) manifest(blob string) (*synccrypt.Manifest, error) {
 
 // add uploads one blob in a pool. For transit, see putBlob.
 func (v *delivery) add(transit context.Context, p *pool, m *synccrypt.Manifest) error {
+	awaitEarlier, leave := v.order.add()
 	return p.add(len(m.Chunks), 1, func(ctx context.Context, i int) error {
 		if !v.d.chunks().holds(m.Chunks[i]) {
 			return nil // a device that holds it uploads it
@@ -109,19 +113,28 @@ func (v *delivery) add(transit context.Context, p *pool, m *synccrypt.Manifest) 
 		if there, err := v.r.headBlob(ctx, m.Chunks[i].Hash); there || err != nil {
 			return err
 		}
+		if len(m.Chunks) > 1 {
+			if err := awaitEarlier(ctx); err != nil {
+				return err
+			}
+		}
 		return v.put(ctx, transit, m, i)
 	}, func(err error) error {
+		leave()
+		if err := v.record.save(); err != nil {
+			return err
+		}
 		if len(m.Chunks) > 0 {
 			err = errors.Join(err, v.d.discardIfOutdated(m))
 		}
-		return v.done(m.BlobID, err)
+		return v.done(m, err)
 	})
 }
 
 // done takes the result of a blob's upload, and returns an error that ends all
 // uploads.
-func (v *delivery) done(blob string, err error) error {
-	name := fmt.Sprintf("file %q", blob)
+func (v *delivery) done(m *synccrypt.Manifest, err error) error {
+	name := fmt.Sprintf("file %q", m.BlobID)
 	if f, ok := refused(err, http.StatusRequestEntityTooLarge); ok {
 		v.skipped.add(name, f)
 		if f.noRoom() {
@@ -134,7 +147,7 @@ func (v *delivery) done(blob string, err error) error {
 		return nil
 	}
 	if err == nil {
-		err = v.dequeue(blob)
+		err = v.dequeue(m)
 	}
 	if err != nil {
 		return err
@@ -145,14 +158,22 @@ func (v *delivery) done(blob string, err error) error {
 }
 
 // dequeue records that the relay has a blob.
-func (v *delivery) dequeue(blob string) error {
+func (v *delivery) dequeue(m *synccrypt.Manifest) error {
 	d := v.d
 	// If the relay was re-seeded meanwhile, it may have lost this upload.
 	now, err := d.store.Relay(v.relay.ID)
 	if err != nil || now.Generation != v.relay.Generation {
 		return local(err)
 	}
-	return local(d.store.BlobDelivered(v.relay.ID, blob))
+	if err := d.store.BlobDelivered(v.relay.ID, m.BlobID); err != nil {
+		return local(err)
+	}
+	// Whoever has written another manifest meanwhile found the blob already queued.
+	current, err := v.manifest(m.BlobID)
+	if err != nil || len(current.Chunks) == 0 || slices.Equal(current.Chunks, m.Chunks) {
+		return err
+	}
+	return local(d.store.QueueBlob(m.BlobID))
 }
 
 // discardIfOutdated queues the chunks of a manifest that was deleted or replaced
@@ -179,7 +200,11 @@ func (v *delivery) put(ctx, transit context.Context, m *synccrypt.Manifest, inde
 	if err != nil {
 		return local(err)
 	}
-	return v.r.putBlob(ctx, transit, hash, sealed)
+	if err := v.r.putBlob(ctx, transit, hash, sealed); err != nil {
+		return err
+	}
+	v.record.add(hash)
+	return nil
 }
 
 // blobBackoff returns the back-off of a relay's blobs, as pauseBlobs left it.
@@ -199,21 +224,26 @@ func (d *Device) pauseBlobs(relay int64, refusal error) error {
 	if refusal == nil {
 		return ignoreAbsent(platform.Remove(d.pausedPath(relay)))
 	}
-	text, err := json.Marshal(d.backoffAfter(refusal, d.blobBackoff(relay)))
+	return d.saveJSON(d.pausedPath(relay), d.backoffAfter(refusal, d.blobBackoff(relay)))
+}
+
+// saveJSON replaces a small file in the directory. A power cut may undo that.
+func (d *Device) saveJSON(path string, value any) error {
+	text, err := json.Marshal(value)
 	if err != nil {
 		return local(err)
 	}
-	f, err := os.CreateTemp(d.dir, pausedPrefix+"*.tmp")
+	f, err := os.CreateTemp(d.dir, filepath.Base(path)+".*.tmp")
 	if err != nil {
 		return local(err)
 	}
 	_, err = f.Write(text)
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = platform.Rename(f.Name(), d.pausedPath(relay))
+		err = platform.Rename(f.Name(), path)
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
-		return local(fmt.Errorf("saving the back-off for uploads: %w", err))
+		return local(fmt.Errorf("saving the state of uploads: %w", err))
 	}
 	return nil
 }

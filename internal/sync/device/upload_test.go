@@ -2,6 +2,7 @@ package device
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
@@ -161,13 +163,9 @@ func TestQuotaStopsBlobsOnly(t *testing.T) {
 
 // Files that share the last room must not all stay incomplete. Covers R4275.
 func TestFilesThatFitAreCompleted(t *testing.T) {
-	for _, synced := range []bool{false, true} {
-		h := newHouse(t, fmt.Sprintf("MAX_OWNER_BYTES=%d", 7*chunk))
+	for _, setting := range []string{"MAX_OWNER_BYTES", "MAX_TOTAL_BYTES"} {
+		h := newHouse(t, fmt.Sprintf("%s=%d", setting, 7*chunk))
 		d := newTestDevice(t, newKey(t), "", h)
-		if synced {
-			putRow(t, d, "t", "1", `{}`)
-			syncAll(t, d)
-		}
 		const files, fit = 10, 2
 		for range files {
 			attach(t, d, bytesOf(12, 3*chunk))
@@ -177,7 +175,7 @@ func TestFilesThatFitAreCompleted(t *testing.T) {
 			t.Fatal(err)
 		}
 		if queued := soleRelay(t, d).Blobs; queued != files-fit {
-			t.Errorf("synced before: %v: %d files are complete, want %d", synced, files-queued, fit)
+			t.Errorf("%s: %d files are complete, want %d", setting, files-queued, fit)
 		}
 	}
 }
@@ -253,4 +251,20 @@ func TestDamagedChunkDoesNotCountAsSynced(t *testing.T) {
 		t.Fatal(err)
 	}
 	syncAll(t, d)
+}
+
+// Another process may write the manifest just after the delivery has found none. Covers D54.
+func TestManifestWrittenDuringDeliveryStaysQueued(t *testing.T) {
+	d := newTestDevice(t, newKey(t), "", newHouse(t))
+	m := attach(t, d, bytesOf(17, 10))
+	rel, r, err := d.newLink(soleRelay(t, d), false, nil).open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := &delivery{d: d, r: r, relay: rel, progress: func(Progress) {}}
+	p := newPool(t.Context())
+	err = errors.Join(v.add(t.Context(), p, &synccrypt.Manifest{BlobID: m.BlobID}), p.close())
+	if queued := soleRelay(t, d).Blobs; err != nil || queued != 1 {
+		t.Errorf("%d files are queued: %v", queued, err)
+	}
 }

@@ -24,6 +24,28 @@ func (t *tx) queueBlob(blob string) error {
 	return nil
 }
 
+// QueueAllBlobs queues every blob for upload to one relay. Errors: ErrNoRelay.
+func (s *Store) QueueAllBlobs(id int64) error {
+	return s.write(func(t *tx) error {
+		l, err := t.relayByID(id)
+		if err != nil {
+			return err
+		}
+		n, err := t.Change(seedBlobs, id)
+		l.blobs += n
+		return err
+	})
+}
+
+// requeueBlob queues a blob for the relay if the row with that change number is its
+// manifest.
+func (t *tx) requeueBlob(l *relayState, change int64) error {
+	n, err := t.Change(`INSERT OR IGNORE INTO blobs (relay, blob)
+		SELECT ?, id FROM rows WHERE change = ? AND +tbl = ? AND deleted = 0`, l.id, change, BlobTable)
+	l.blobs += n
+	return err
+}
+
 // QueuedBlobs returns up to limit blobs to upload to the relay, in the order of
 // their ids and beginning behind after. A limit outside 1..MaxListCount means
 // MaxListCount.

@@ -94,6 +94,9 @@ func (t *tx) missing(l *relayState, mark int64, o Options) (n, again, withheld i
 			l.unsent++
 			l.unseen--
 			err = t.Exec("UPDATE owed SET ack = 0, tries = tries + 1 WHERE relay = ? AND hlc = ?", l.id, e.hlc)
+			if err == nil {
+				err = t.requeueBlob(l, e.change) // the chunks may be lost with their manifest
+			}
 		} else {
 			if e.current {
 				withheld++
