@@ -2,7 +2,7 @@ package history
 
 // logAbilities holds the optional interfaces that a Log implements; a field is nil if it does
 // not. There are two real logs. Both have multi, checkpoints and versioned. SQLite also has
-// fleets and catalog, and a cluster's log has buckets and beating.
+// fleets and catalog, and a cluster's log has buckets, beating and remote.
 type logAbilities struct {
 	multi       MultiLog
 	fleets      FleetLog
@@ -11,6 +11,7 @@ type logAbilities struct {
 	buckets     BucketLog
 	beating     BeatingLog
 	versioned   VersionedLog
+	remote      RemoteLog
 }
 
 func abilitiesOf(log Log) (a logAbilities) {
@@ -21,6 +22,7 @@ func abilitiesOf(log Log) (a logAbilities) {
 	a.buckets, _ = log.(BucketLog)
 	a.beating, _ = log.(BeatingLog)
 	a.versioned, _ = log.(VersionedLog)
+	a.remote, _ = log.(RemoteLog)
 	return a
 }
 

@@ -65,12 +65,16 @@ type CommitReport struct {
 // their submitters are told.
 type commit struct {
 	// Immutable.
-	began   time.Time
+	began      time.Time
+	firstBegan time.Time // that of the commit which first had its submissions
+	before     Stats     // when it began
+
+	// Changed only by the writer, under the journal's lock, until stored or err is set.
 	waiters []*waiter
 	size    commitSize
-	before  Stats // when it began
 
 	// Owned by the writer until stored or err is set.
+	order    []*waiter  // waiters, as the batches have them
 	unstored [][]Record // transient records of fleets that have no batch in it
 	report   CommitReport
 
@@ -105,6 +109,9 @@ func (c *commit) isAppliedLocked(now *Stats) bool {
 	sameLog := c.resets != c.before.Resets || c.last > c.before.Applied
 	return c.stored && c.resets == now.Resets && sameLog && now.Applied >= c.last
 }
+
+// erases reports whether the commit is an erasure, which has a commit to itself.
+func (c *commit) erases() bool { return len(c.waiters) > 0 && c.waiters[0].erases() }
 
 // batchLocked returns the batch with that id, unless the follower has applied it already.
 func (c *commit) batchLocked(id batchID) *batch {
@@ -159,6 +166,7 @@ func (c *commit) arrange(byFleet bool, state State) [][]Record {
 	most := slices.MaxFunc(parts, bySize).size
 	c.report.FleetRecords, c.report.FleetBytes = most.records, most.bytes
 	c.report.Bytes = c.size.bytes
+	c.order = c.waiters
 	if len(c.waiters) == 1 {
 		return [][]Record{c.waiters[0].records}
 	}
@@ -178,6 +186,7 @@ func (c *commit) arrange(byFleet bool, state State) [][]Record {
 			order = append(order, part.waiters...)
 		}
 	}
+	c.order = order
 	return cutIntoBatches(order, c.size.records, byFleet, state.CarriesTransient)
 }
 

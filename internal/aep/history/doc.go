@@ -73,8 +73,9 @@
 //     is told that it was skipped or dropped. So all nodes derive the same state. Any other
 //     gap, and a log that was replaced, cause a Reset.
 //   - HISTORY-2: a submission succeeds only when the log has stored it and the sink has passed
-//     its batch, so a publisher can read what it wrote. An append whose outcome is unknown is
-//     repeated under the same id, which stores nothing twice.
+//     its batch, so a publisher can read what it wrote. After an append whose outcome is
+//     unknown, nothing is stored twice: a file gets it again under the same id, and a cluster
+//     gets only the batches that it turns out to lack (settle.go).
 //   - HISTORY-3: no item is older than the mark, so a start needs no batch up to it for the
 //     items. A save takes its mark between two batches, encodes the items after that, and
 //     stores the mark last. It may therefore be abandoned after any part.
@@ -88,6 +89,8 @@
 //     after its mark. Otherwise a deleted session could come back.
 //   - HISTORY-7: the submissions of one sender, and those of one session, are stored, applied and
 //     answered in their order. None passes a marker of its fleet.
+//   - HISTORY-8: no append begins with a submission whose fleet the sink has erased. After an
+//     outage, none begins until the sink has caught up with the log.
 //
 // The contracts are docs/protocols/history.md, checkpoints.md, cursor.md and sharing.md.
 package history

@@ -38,14 +38,27 @@ func (j *Journal) Erase(fleet string) error {
 			return err
 		}
 	}
-	before := j.Erasures()
+	target := erasureTarget{j, fleet, j.Erasures()[fleet]}
 	marker := []Record{{Kind: KindErase, Fleet: fleet}}
-	err := awaitCall(func(done func(error)) error { return j.Submit(marker, done) })
-	if err == nil && j.Erasures()[fleet].Is(before[fleet]) {
+	err := awaitCall(func(done func(error)) error { return j.SubmitFrom(Origin{Fleet: target}, marker, done) })
+	switch {
+	case errors.Is(err, ErrErased): // another request was faster
+		return nil
+	case err == nil && !target.Erased():
 		return errNotErased
 	}
 	return err
 }
+
+// erasureTarget is the fleet that a marker is meant for. A marker that has waited until another
+// has ended that fleet must not end the name's next one.
+type erasureTarget struct {
+	j        *Journal
+	name     string
+	previous Erasure
+}
+
+func (t erasureTarget) Erased() bool { return !t.j.Erasures()[t.name].Is(t.previous) }
 
 // awaitCall returns the error of start, or else that which its callback gets.
 func awaitCall(start func(done func(error)) error) error {

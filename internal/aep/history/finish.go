@@ -56,7 +56,7 @@ func (j *Journal) finish(c *commit, err error) {
 	j.commits = slices.Delete(j.commits, 0, 1)
 	var report CommitReport
 	if err == nil {
-		took := time.Since(c.began)
+		took := time.Since(c.firstBegan)
 		j.stats.CommitTime += took
 		j.longest = max(j.longest, took)
 		j.stats.Batches++

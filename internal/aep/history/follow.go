@@ -58,6 +58,9 @@ func (f *follower) run() {
 			f.update(func() {
 				f.stats.Applied, f.stats.Restoring = 0, true
 				f.stats.Resets++
+				if errors.Is(err, ErrReplaced) {
+					f.forgetAppliedLocked()
+				}
 			})
 		case f.failingSince.IsZero():
 			f.failingSince = time.Now()

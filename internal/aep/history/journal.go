@@ -28,6 +28,7 @@ var (
 	ErrFull    = errors.New("too much is waiting for the history")
 	ErrTimeout = errors.New("the history did not answer in time")
 	ErrClosed  = errors.New("the history is closed")
+	ErrErased  = errors.New("the fleet was erased")
 )
 
 // Config configures a Journal. Only Log is required.
@@ -277,7 +278,7 @@ func (j *Journal) Stats() Stats {
 	stats.Reach = j.ledger.reach()
 	stats.WaitingBytes = j.budget.UsedBytes()
 	if len(j.commits) > 0 {
-		stats.StalledFor = time.Since(j.commits[0].began)
+		stats.StalledFor = time.Since(j.commits[0].firstBegan)
 	}
 	return stats
 }

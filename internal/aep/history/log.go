@@ -28,8 +28,9 @@ var (
 type Log interface {
 	// Append stores all parts or none, and returns the number under which
 	// Follow delivers them, or a later one. After an error the outcome is
-	// unknown; repeating the latest id stores nothing twice. Transient parts
-	// come first, so that a batch's number outlives them. The parts are shared.
+	// unknown; repeating the latest id soon stores nothing twice (but see RemoteLog).
+	// Transient parts come first, so that a batch's number outlives them. The parts
+	// are shared.
 	Append(ctx context.Context, id string, parts []Group) (last uint64, err error)
 	// Follow delivers whole batches in order, this writer's too, starting at
 	// number from, or with the oldest if from is 0. It runs until ctx ends,

@@ -13,6 +13,14 @@ type Origin struct {
 	Sender any
 	// Awaited says that a record is a question, a command or its acknowledgement.
 	Awaited bool
+	// Fleet is the fleet that admitted the records, or nil. Its name may pass to another.
+	Fleet Erasable
+}
+
+// Erasable is a fleet, from its creation to its erasure.
+type Erasable interface {
+	// Erased must report true once the sink has applied the fleet's erasure. It does not block.
+	Erased() bool
 }
 
 // splitOffQuestions divides one fleet's submissions into those that should go first and the

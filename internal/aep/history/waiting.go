@@ -38,6 +38,11 @@ type waiter struct {
 func (w *waiter) deletes() bool { return w.kind.IsMarker() }
 func (w *waiter) erases() bool  { return w.kind == KindErase }
 
+func (w *waiter) isErased() bool { return w.Fleet != nil && w.Fleet.Erased() }
+
+// hasTimedOut reports whether a submission has been told ErrTimeout. It needs mu.
+func (w *waiter) hasTimedOut() bool { return w.done == nil && !w.deadline.IsZero() }
+
 func (w *waiter) cost() int64 { return int64(w.bytes + len(w.records)*recordCost) }
 
 // callbacks are taken under the journal's lock and run outside it.
@@ -62,12 +67,13 @@ func (c callbacks) run(err error) {
 // Submit appends the records of one fleet, all or none. The slice is transferred,
 // and the texts are shared. Unless it returns an error (ErrFull, ErrClosed), it calls done
 // once: with nil when the records are stored and applied, or with ErrTimeout,
-// ErrRejected, ErrReplaced or ErrClosed. A sender's and a session's submissions keep their order.
+// ErrRejected, ErrReplaced, ErrErased or ErrClosed. A sender's and a session's submissions keep
+// their order.
 func (j *Journal) Submit(records []Record, done func(error)) error {
 	return j.SubmitFrom(Origin{}, records, done)
 }
 
-// SubmitFrom is Submit for records that may hold a question.
+// SubmitFrom is Submit for records that may hold a question, or whose fleet may be erased.
 func (j *Journal) SubmitFrom(from Origin, records []Record, done func(error)) error {
 	defer j.Flush()
 	return j.submit(&waiter{Origin: from, records: records, deadline: time.Now().Add(j.cfg.Wait), done: done}, false)
@@ -87,15 +93,16 @@ func (j *Journal) EnqueueShared(from Origin, records []Record, done func(error))
 	return j.submit(&waiter{Origin: from, records: records, done: done}, true)
 }
 
-// SubmitAhead is Submit for transient records that need not follow earlier
+// SubmitAhead is SubmitFrom for transient records that need not follow earlier
 // submissions. If the log would not take them anyway, they do not wait for it,
 // so a full disk does not delay them. The caller bounds the number of calls.
-func (j *Journal) SubmitAhead(records []Record, done func(error)) error {
+func (j *Journal) SubmitAhead(from Origin, records []Record, done func(error)) error {
 	j.mu.Lock()
 	queue := j.state.CarriesTransient || j.stats.Restoring || j.closing
 	j.mu.Unlock()
 	if queue {
-		return j.SubmitFrom(Origin{Awaited: true}, records, done)
+		from.Awaited = true
+		return j.SubmitFrom(from, records, done)
 	}
 	j.Flush()
 	go func() {
@@ -184,7 +191,7 @@ func (j *Journal) expireIn(d time.Duration) {
 }
 
 // expire fails the waiters whose deadline has passed. Those that are already in a commit keep
-// their memory charged to the budget, because the commit is retried until its outcome is known.
+// their memory charged to the budget until the commit's outcome is known.
 func (j *Journal) expire() {
 	j.mu.Lock()
 	j.expiry = nil

@@ -1,8 +1,8 @@
 package history
 
 import (
+	"cmp"
 	"errors"
-	"slices"
 	"time"
 )
 
@@ -14,6 +14,10 @@ type writer struct {
 	probe  waitProbe
 	// smallUntil ends the time in which a commit has only the bytes of one batch.
 	smallUntil time.Time
+	// retriedSince is when the commit began whose submissions went back to the queue, or zero.
+	retriedSince time.Time
+	// failingSince is when the log began to fail, or zero if it has stored a commit since.
+	failingSince time.Time
 }
 
 // smallPeriod is how long commits stay small after the log has rejected a large one. Its
@@ -36,9 +40,11 @@ func (j *Journal) write() {
 		j.mu.Lock()
 		if errors.Is(err, errSplit) {
 			w.smallUntil = time.Now().Add(smallPeriod)
+		}
+		if errors.Is(err, errSplit) || errors.Is(err, errUnstored) {
+			w.retriedSince = c.firstBegan
 			j.commits = j.commits[:len(j.commits)-1]
-			j.queue = slices.Concat(c.waiters, j.queue)
-			j.due = true
+			j.requeueLocked(c.waiters)
 		} else {
 			c.final, c.err = true, err
 		}
@@ -75,9 +81,13 @@ func (w *writer) takeCommit() (c *commit, closed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.queue) == 0 {
+		w.retriedSince = time.Time{}
 		return nil, w.closing && len(w.commits) == 0
 	}
 	if w.stats.Restoring || (!w.due && !w.closing) || len(w.commits) == maxCommits {
+		return nil, false
+	}
+	if len(w.commits) > 0 && w.commits[0].erases() { // failErased must see its effect
 		return nil, false
 	}
 	largest := w.limitLocked()
@@ -95,6 +105,8 @@ func (w *writer) takeCommit() (c *commit, closed bool) {
 		}
 	}
 	c = &commit{began: time.Now(), waiters: w.queue[:n:n], size: size, before: w.stats}
+	c.firstBegan = cmp.Or(w.retriedSince, c.began)
+	w.retriedSince = time.Time{}
 	c.report.Fullness = size.fractionOf(largest)
 	w.commits = append(w.commits, c)
 	w.queue = w.queue[n:]
@@ -135,6 +147,15 @@ func (w *writer) lengthLocked(queue []*waiter, limit commitSize) (n int, size co
 
 // store packs and appends a commit. It returns when the next one may be appended.
 func (w *writer) store(c *commit) error {
+	if w.log.remote != nil && w.log.remote.Interrupted() {
+		if _, err := w.settle(""); err != nil {
+			return err
+		}
+	}
+	w.failErased(c)
+	if len(c.waiters) == 0 {
+		return ErrErased
+	}
 	state := w.State()
 	lists := c.arrange(w.log.fleets != nil, state)
 	batches, packed := make([]*batch, 0, len(lists)), make([]NewBatch, 0, len(lists))
@@ -183,7 +204,7 @@ func (w *writer) append(batches []NewBatch) (last uint64, err error) {
 }
 
 // appendUntilKnown returns when the follower has the batches, or the log has rejected them,
-// or the journal stops.
+// or the journal stops. It appends to a RemoteLog only once, and then settles the commit.
 func (w *writer) appendUntilKnown(c *commit, batches []NewBatch) error {
 	began := time.Now()
 	for failures := 0; ; {
@@ -194,8 +215,9 @@ func (w *writer) appendUntilKnown(c *commit, batches []NewBatch) error {
 			return ErrClosed
 		case err == nil:
 			w.noteStored(c, began, last, resets)
-			if !w.awaitFollower(c) {
-				continue
+			if w.awaitFollower(c) {
+				w.noteRecovery()
+				return nil
 			}
 		case errors.Is(err, ErrUnsaved):
 			w.awaitSave()
@@ -210,18 +232,38 @@ func (w *writer) appendUntilKnown(c *commit, batches []NewBatch) error {
 			return err
 		case w.noteFailure(c):
 			w.noteStored(c, began, 0, resets)
+			w.noteRecovery()
+			return nil
 		default:
 			failures++
-			if failures == 1 {
-				w.cfg.Logger.Warn("cannot append to the history; publishers wait", "error", err)
-			}
+			w.noteOutage(err)
 			w.pause()
+		}
+		if w.log.remote == nil {
 			continue
 		}
-		if failures > 0 {
-			w.cfg.Logger.Info("appending to the history again", "after", time.Since(c.began).Round(time.Millisecond))
+		if err := w.settleCommit(c); err != nil {
+			return err
 		}
+		w.noteStored(c, began, 0, resets)
+		w.noteRecovery()
 		return nil
+	}
+}
+
+// noteOutage logs the first of a run of failures.
+func (w *writer) noteOutage(err error) {
+	if w.failingSince.IsZero() {
+		w.failingSince = time.Now()
+		w.cfg.Logger.Warn("cannot append to the history; publishers wait", "error", err)
+	}
+}
+
+// noteRecovery logs the end of a run of failures.
+func (w *writer) noteRecovery() {
+	if !w.failingSince.IsZero() {
+		w.cfg.Logger.Info("appending to the history again", "after", time.Since(w.failingSince).Round(time.Millisecond))
+		w.failingSince = time.Time{}
 	}
 }
 

@@ -15,7 +15,7 @@ var (
 	// ErrDefaultFleet refuses to erase the fleet that every relay has.
 	ErrDefaultFleet = errors.New("the fleet " + auth.DefaultFleet + " cannot be erased")
 	// ErrErased fails the events that were admitted to a fleet before its erasure.
-	ErrErased = errors.New("the fleet was erased")
+	ErrErased = history.ErrErased
 )
 
 // Erase deletes the named fleet and its data on every node, whether or not this node knows the

@@ -48,7 +48,7 @@ func (js journalStore) CatchUp(done func(error)) {
 func (js journalStore) Submit(sub Submission) Progress {
 	p := sub.Worker.newPending(js, &sub)
 	waits := sub.MayWait && !js.s.IsShut()
-	from := history.Origin{Awaited: sub.isAwaited()}
+	from := history.Origin{Awaited: sub.isAwaited(), Fleet: sub.Fleet}
 	if sub.Pipelined { // a request's connection has nothing else waiting
 		from.Sender = sub.Sender
 	}
@@ -62,7 +62,7 @@ func (js journalStore) Submit(sub Submission) Progress {
 	case sub.Pipelined:
 		err = js.j.Enqueue(from, p.records, p.done)
 	case sub.Ahead: // a full disk must not refuse a command, which is never stored (R868)
-		err = js.j.SubmitAhead(p.records, p.done)
+		err = js.j.SubmitAhead(from, p.records, p.done)
 	default:
 		err = js.j.SubmitFrom(from, p.records, p.done)
 	}
@@ -101,7 +101,7 @@ func (js journalStore) RequestCommit(w *Worker) {
 // memory. Every relay drops the session when it reads the marker.
 func (js journalStore) Delete(f *hub.Fleet, session string, done func(string, error)) error {
 	marker := []history.Record{{Kind: history.KindDelete, Fleet: f.Name, Session: session}}
-	return js.j.Submit(marker, func(err error) { done(erasure(js.j.State(), time.Now()), err) })
+	return js.j.SubmitFrom(history.Origin{Fleet: f}, marker, func(err error) { done(erasure(js.j.State(), time.Now()), err) })
 }
 
 // erasure returns the JSON members that say when deleted events leave the disk.
