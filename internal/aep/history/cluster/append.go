@@ -20,6 +20,9 @@ const (
 	headerRoom   = 1 << 10 // max_payload counts headers too
 	// partTimeout is the time that an atomic batch gets for each of its parts.
 	partTimeout = 100 * time.Millisecond
+	// batchTimeout is how long a server waits by default: 2.12 for all parts of an atomic batch,
+	// and 2.14 for each.
+	batchTimeout = 10 * time.Second
 )
 
 // Append implements history.Log.
@@ -28,8 +31,10 @@ func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uin
 }
 
 // CommitBytes implements history.MultiLog. It allows for only half of the messages that an
-// atomic batch may have, because many messages are not full.
-func (l *Log) CommitBytes() int64 { return l.maxPartBytes.Load() * maxParts / 2 }
+// atomic batch may have, because many messages are not full. On a slow link it is less.
+func (l *Log) CommitBytes() int64 {
+	return min(l.maxPartBytes.Load()*maxParts/2, l.link.commits.bytes())
+}
 
 // AppendEach tries once to store the batches, as one atomic batch of NATS. Each message
 // describes only its own batch, so a reader cannot tell them from separate appends. The
@@ -44,8 +49,16 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (uint6
 	id := batches[len(batches)-1].ID
 	messages, named := l.newCommit(batches)
 	messages[named].Header.Set(jetstream.MsgIDHeader, id)
+	if err := l.passTornBatch(ctx); err != nil {
+		return 0, fmt.Errorf("append to the JetStream stream %q: %w", l.stream, err)
+	}
+	began := time.Now()
 	ack, err := l.publish(ctx, messages...)
+	size, took := unpackedBytes(batches), time.Since(began)
+	l.link.commits.note(size, took, err == nil)
 	switch {
+	case errorCode(err) == codeBatchIncomplete && took >= batchTimeout && size > maxPartBytes:
+		return 0, fmt.Errorf("%w: the link to NATS is too slow for so many at once: %w", history.ErrRejected, err)
 	case errorCode(err) == codeAlreadyStored:
 		ack, err = l.locate(ctx, id)
 	case refusedForGood(err):
@@ -58,6 +71,15 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (uint6
 		return ack.Sequence + uint64(len(messages)-1-named), nil
 	}
 	return ack.Sequence, nil
+}
+
+func unpackedBytes(batches []history.NewBatch) (n int) {
+	for _, b := range batches {
+		for _, part := range b.Parts {
+			n += part.UnpackedBytes
+		}
+	}
+	return n
 }
 
 // locate finds the number of the stored message that has id. When NATS refuses a repeated
@@ -145,7 +167,7 @@ func (l *Log) newBatch(parts []history.Group) (messages []*nats.Msg) {
 func atomically(messages ...*nats.Msg) []*nats.Msg {
 	attempt := rand.Text() // the server may still hold parts of an earlier one
 	for i, m := range messages {
-		m.Header.Set("Nats-Batch-Id", attempt)
+		m.Header.Set(headerAttempt, attempt)
 		m.Header.Set("Nats-Batch-Sequence", strconv.Itoa(i+1))
 	}
 	messages[len(messages)-1].Header.Set("Nats-Batch-Commit", "1")
@@ -156,11 +178,13 @@ func atomically(messages ...*nats.Msg) []*nats.Msg {
 func (l *Log) publish(ctx context.Context, messages ...*nats.Msg) (jetstream.PubAck, error) {
 	last := len(messages) - 1
 	for _, m := range messages[:last] {
+		// The answer shows that bytes move, also through a proxy that has buffered all parts.
+		m.Reply = l.receipts
 		if err := l.nc.PublishMsg(m); err != nil {
 			return jetstream.PubAck{}, err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout+time.Duration(last)*partTimeout)
+	ctx, cancel := awaitAnswer(ctx, l.nc, requestTimeout+time.Duration(last)*partTimeout)
 	defer cancel()
 	ack, err := l.js.PublishMsg(ctx, messages[last], jetstream.WithRetryAttempts(0))
 	if errors.Is(err, nats.ErrReconnectBufExceeded) {

@@ -161,7 +161,7 @@ func (b *bucket) route(subject string) string {
 
 // getter reads the keys that match a pattern.
 func (b *bucket) getter(pattern string) getter {
-	return getter{nc: b.log.nc, api: b.api, subjects: b.subject(pattern), filters: true}
+	return getter{nc: b.log.nc, gauge: &b.log.link.fetches, api: b.api, subjects: b.subject(pattern), filters: true}
 }
 
 // lookUp asks the leader for the state of the bucket's stream. It creates a missing one,
@@ -228,7 +228,7 @@ func (b *bucket) create(ctx context.Context) (jetstream.Stream, error) {
 // a size that fits by halving, because reading the account's limits needs another permission.
 func (b *bucket) createStream(ctx context.Context, config jetstream.StreamConfig) (jetstream.Stream, error) {
 	for {
-		attempt, cancel := context.WithTimeout(ctx, requestTimeout)
+		attempt, cancel := awaitAnswer(ctx, b.log.nc, requestTimeout)
 		stream, err := b.log.js.CreateStream(attempt, config)
 		cancel()
 		code := errorCode(err)

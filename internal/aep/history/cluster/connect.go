@@ -19,11 +19,11 @@ import (
 var ErrUnavailable = errors.New("NATS is unavailable")
 
 // connect returns a connection that reconnects until it is closed.
-func connect(cfg Config) (*nats.Conn, error) {
+func connect(cfg Config, link *netLink) (*nats.Conn, error) {
 	if strings.Contains(cfg.URL, "@") { // errors quote the URL
 		return nil, errors.New("SLUICE_CLUSTER must not contain credentials: use SLUICE_CLUSTER_USER and SLUICE_CLUSTER_PASSWORD")
 	}
-	nc, err := nats.Connect(cfg.URL, connectOptions(cfg)...)
+	nc, err := nats.Connect(cfg.URL, connectOptions(cfg, link)...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s (SLUICE_CLUSTER): %w", cfg.URL, markUnavailable(err))
 	}
@@ -83,7 +83,7 @@ func errorCode(err error) jetstream.ErrorCode {
 	return 0
 }
 
-func connectOptions(cfg Config) []nats.Option {
+func connectOptions(cfg Config, link *netLink) []nats.Option {
 	var lastRefusal string // the client runs its handlers one at a time
 	options := []nats.Option{
 		nats.Name("sluice " + cfg.Name),
@@ -92,10 +92,11 @@ func connectOptions(cfg Config) []nats.Option {
 		nats.MaxReconnects(-1),
 		nats.IgnoreAuthErrorAbort(),
 		nats.ReconnectWait(250 * time.Millisecond),
-		nats.ReconnectBufSize(-1), // a command must not be sent after its sender gave up
-		nats.PingInterval(time.Second),
-		nats.MaxPingsOutstanding(3),
-		nats.FlusherTimeout(5 * time.Second),
+		nats.ReconnectBufSize(-1),  // a command must not be sent after its sender gave up
+		nats.SetCustomDialer(link), // its connections decide when they are dead
+		nats.PingInterval(pingInterval),
+		nats.MaxPingsOutstanding(int(maxRequestTime / pingInterval)),
+		nats.FlusherTimeout(0),
 		nats.NoCallbacksAfterClientClose(),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
 			cfg.Logger.Warn("disconnected from NATS", "error", err)

@@ -23,6 +23,13 @@
 // store a marker, which readers report as a gap. A restore while no node runs
 // goes unnoticed.
 //
+// An append without an answer is never repeated as it is: Settle ends it, and the
+// journal then sends what the stream lacks (settle.go).
+//
+// A slow link must not look like a dead one. So a connection lives while bytes
+// move, transfers are sized by what the link has carried (link.go), and a request's
+// timeout leaves out its time on the link (request.go).
+//
 // A Log does not follow with nats.go's ordered consumer, which hides trimmed,
 // shortened and recreated streams, and was silent for up to 37 s after a
 // failover.

@@ -19,12 +19,15 @@ const (
 // getter reads a stream's messages by number.
 type getter struct {
 	nc       *nats.Conn
+	gauge    *gauge
 	api      func(request string) string
 	subjects string // a pattern for the messages to read
 	filters  bool   // the stream has others
 }
 
-func (l *Log) getter() getter { return getter{nc: l.nc, api: l.api, subjects: l.subject()} }
+func (l *Log) getter() getter {
+	return getter{nc: l.nc, gauge: &l.link.fetches, api: l.api, subjects: l.subject()}
+}
 
 func (l *Log) fetch(ctx context.Context, from uint64, count, maxBytes int) ([]message, error) {
 	return l.getter().fetch(ctx, from, count, maxBytes)
@@ -52,10 +55,16 @@ func (g getter) scan(ctx context.Context, from uint64, visit func(message) bool)
 }
 
 // fetch returns up to count stored messages from a number on, or from the oldest
-// if that is 0. A replica may be lagging, so only the leader can say that the
-// first is gone.
+// if that is 0. On a slow link it asks for less than maxBytes. A replica may be lagging, so
+// only the leader can say that the first is gone.
 func (g getter) fetch(ctx context.Context, from uint64, count, maxBytes int) ([]message, error) {
-	messages := g.askReplica(ctx, max(from, 1), count, maxBytes)
+	began := time.Now()
+	messages := g.askReplica(ctx, max(from, 1), count, min(maxBytes, int(g.gauge.bytes())))
+	size := 0
+	for _, m := range messages {
+		size += len(m.data)
+	}
+	g.gauge.note(size, time.Since(began), true)
 	if len(messages) > 0 && messages[0].number == from {
 		return messages, nil
 	}
@@ -79,7 +88,7 @@ func hasHole(messages []message, from uint64) bool {
 
 // askReplica makes a direct get and returns what arrives before any error.
 func (g getter) askReplica(ctx context.Context, from uint64, count, maxBytes int) (messages []message) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := awaitAnswer(ctx, g.nc, requestTimeout)
 	defer cancel()
 	inbox, err := g.nc.SubscribeSync(g.nc.NewInbox())
 	if err != nil {
@@ -114,7 +123,7 @@ func (g getter) askReplica(ctx context.Context, from uint64, count, maxBytes int
 // askLeader returns the first message from number on, or the zero message. The
 // client's GetMsg would ask any replica.
 func (g getter) askLeader(ctx context.Context, number uint64) (message, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := awaitAnswer(ctx, g.nc, requestTimeout)
 	defer cancel()
 	request := fmt.Appendf(nil, `{"seq":%d,"next_by_subj":%q}`, number, g.subjects)
 	reply, err := g.nc.RequestWithContext(ctx, g.api("STREAM.MSG.GET"), request)

@@ -34,6 +34,7 @@ type follower struct {
 type batch struct {
 	end     uint64 // the number of the last part; 0 between batches
 	missing int    // durable parts not yet seen
+	attempt string // the atomic batch that has it
 	parts   [][]byte
 }
 
@@ -52,6 +53,7 @@ func (l *Log) Follow(ctx context.Context, from uint64, deliver func(number uint6
 	defer fail(nil)
 	defer l.shown.Store(nil)
 	l.turns.restart(from)
+	l.tornEnd.Store(0)
 	f := follower{Log: l, deliver: deliver, fail: fail, next: from, identity: l.shown.Load()}
 	for trusted := false; ctx.Err() == nil; {
 		if l.nc.IsClosed() {
@@ -59,7 +61,7 @@ func (l *Log) Follow(ctx context.Context, from uint64, deliver func(number uint6
 		}
 		// A routine comparison that fails does not stop live delivery: the
 		// stream works on while the servers elect the leader of their API.
-		if err := f.catchUp(ctx); err != nil && (!trusted || errors.Is(err, history.ErrReplaced)) {
+		if err := f.catchUp(ctx, live); err != nil && (!trusted || errors.Is(err, history.ErrReplaced)) {
 			l.cfg.Logger.Debug("cannot read the JetStream stream", "error", err)
 			trusted = false
 			sleep(ctx, retryPause)
@@ -94,10 +96,14 @@ func (f *follower) readLive(ctx context.Context, live *nats.Subscription) bool {
 }
 
 // catchUp compares the stream and reads it up to the leader's last number.
-func (f *follower) catchUp(ctx context.Context) error {
+func (f *follower) catchUp(ctx context.Context, live *nats.Subscription) error {
+	reconnects := f.reconnects
 	info, err := f.compare(ctx)
 	if err != nil {
 		return err
+	}
+	if f.reconnects == reconnects && f.last.number != 0 {
+		f.acceptArrived(ctx, live, info.State.LastSeq)
 	}
 	if f.next > 1 && f.last.number == 0 && !f.heardEarlier {
 		if err := f.hearEarlier(ctx, info.State); err != nil {
@@ -116,6 +122,22 @@ func (f *follower) catchUp(ctx context.Context) error {
 		_, _ = f.anchor(ctx) // tried again at the next comparison
 	}
 	return nil
+}
+
+// acceptArrived takes the republished messages up to last that have arrived during a comparison.
+// Fetching them would carry them over the link again.
+func (f *follower) acceptArrived(ctx context.Context, live *nats.Subscription, last uint64) {
+	for f.next <= last && ctx.Err() == nil {
+		raw, err := live.NextMsg(0)
+		if err != nil || f.nc.Stats().Reconnects != f.reconnects {
+			return
+		}
+		m := received(raw)
+		if m.number != f.next {
+			return
+		}
+		f.accept(ctx, m)
+	}
 }
 
 // fill accepts the next messages, or passes over the end of the stream if it has
@@ -152,8 +174,15 @@ func (f *follower) accept(ctx context.Context, m message) {
 	if f.batch.end != 0 && m.number > f.batch.end { // its last parts expired
 		f.flush(ctx)
 	}
+	// A power cut of a single server can tear a batch. Other messages then have the numbers of
+	// its last parts, and its writer sends all of it again.
+	if f.batch.end != 0 && m.header.Get(headerAttempt) != f.batch.attempt {
+		f.tornEnd.Store(max(f.tornEnd.Load(), f.batch.end))
+		f.batch = batch{}
+	}
 	if f.batch.end == 0 {
 		f.batch.end = m.number + min(headerNumber(m.header, headerRest), maxParts)
+		f.batch.attempt = m.header.Get(headerAttempt)
 		f.batch.missing = int(headerNumber(m.header, headerDurable))
 	}
 	kind := m.header.Get(headerKind)

@@ -51,13 +51,18 @@ func (l *Log) beat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	m := l.newHeartbeat()
 	m.Reply = answers.Subject
 	if err = l.nc.PublishMsg(m); err == nil {
-		err = nextAck(ctx, answers)
+		first, cancel := awaitAnswer(ctx, l.nc, requestTimeout)
+		err = nextAck(first, answers)
+		cancel()
+	}
+	if err != nil {
+		l.link.interrupted.Store(true)
 	}
 	go func() {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		defer answers.Unsubscribe()
 		if err == nil && nextAck(ctx, answers) == nil {

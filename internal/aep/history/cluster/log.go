@@ -27,13 +27,17 @@ const (
 type Log struct {
 	cfg    Config
 	nc     *nats.Conn
+	link   *netLink
 	js     jetstream.JetStream
 	nodes  *Nodes
 	bucket *bucket // nil in a source
 	stream string  // its name
 	prefix string  // of all subjects
+	// receipts is the subject for the servers' answers to the parts of an atomic batch.
+	receipts string
 
 	reached  atomic.Uint64 // the last number that Follow delivered
+	tornEnd  atomic.Uint64 // the last number that a torn batch has announced
 	maxBytes atomic.Int64  // the stream's size limit at the last lookUp; -1 for none
 	// maxPartBytes is the limit on a message's data at the last call of State.
 	maxPartBytes atomic.Int64
@@ -45,6 +49,8 @@ type Log struct {
 
 	turns turns
 	draft *draft // owned by the caller of Save
+
+	fenced string // owned by the caller of Settle: the id of the latest fence
 
 	stop    context.CancelFunc
 	beating sync.WaitGroup
@@ -62,11 +68,12 @@ var (
 // Call it again if the error is ErrUnavailable.
 func Open(ctx context.Context, cfg Config) (*Log, error) {
 	cfg = cfg.withDefaults()
-	nc, err := connect(cfg)
+	link := new(netLink)
+	nc, err := connect(cfg, link)
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{cfg: cfg, nc: nc, stream: cfg.Name, prefix: "sluice." + cfg.Name}
+	l := &Log{cfg: cfg, nc: nc, link: link, stream: cfg.Name, prefix: "sluice." + cfg.Name}
 	if l.js, err = jetstream.NewWithAPIPrefix(nc, l.apiPrefix()); err == nil {
 		err = l.join(ctx)
 	}
@@ -95,6 +102,10 @@ func (l *Log) join(ctx context.Context) error {
 		return err
 	}
 	l.warnOfSettings(info.Config)
+	l.receipts = l.nc.NewInbox()
+	if _, err := l.nc.Subscribe(l.receipts, func(*nats.Msg) {}); err != nil {
+		return err
+	}
 	l.nodes, err = newNodes(l.nc, l.prefix, rand.Text()[:12], l.cfg.Version, l.cfg.Heartbeat)
 	if err != nil {
 		return err

@@ -19,6 +19,9 @@ const (
 // headerPending is NATS's: how many messages a replica has after this one of a direct get.
 const headerPending = "Nats-Num-Pending"
 
+// headerAttempt is NATS's: the id of an atomic batch.
+const headerAttempt = "Nats-Batch-Id"
+
 // Values of headerKind.
 const (
 	kindDurable    = "durable"

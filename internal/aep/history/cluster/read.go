@@ -83,16 +83,20 @@ func (l *Log) fillPage(ctx context.Context, p *page) error {
 // add takes the next stored message, and reports whether the one after it is wanted.
 func (p *page) add(m message) (more bool) {
 	end := m.number + min(headerNumber(m.header, headerRest), maxParts)
-	if end > p.to {
+	if m.number > p.to {
 		p.next = p.to + 1
 		return false
 	}
 	p.next = m.number + 1
-	if m.header.Get(headerKind) != kindDurable {
+	// A batch that ends beyond the range may be torn, and others then follow within it.
+	if end > p.to || m.header.Get(headerKind) != kindDurable {
 		return true
 	}
 	// The durable parts are the last of their batch.
 	head := end + 1 - min(max(headerNumber(m.header, headerDurable), 1), end)
+	if head == m.number {
+		p.parts = nil // those of a torn batch
+	}
 	switch {
 	case head+uint64(len(p.parts)) == m.number:
 	case len(p.Batches) > 0: // the next call deals with it

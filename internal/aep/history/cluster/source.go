@@ -15,12 +15,13 @@ type source struct{ *Log }
 // OpenSource connects to an existing stream in order to read it.
 func OpenSource(ctx context.Context, cfg Config) (history.Source, error) {
 	cfg = cfg.withDefaults()
-	nc, err := connect(cfg)
+	link := new(netLink)
+	nc, err := connect(cfg, link)
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{cfg: cfg, nc: nc, stream: cfg.Name, prefix: "sluice." + cfg.Name}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	l := &Log{cfg: cfg, nc: nc, link: link, stream: cfg.Name, prefix: "sluice." + cfg.Name}
+	ctx, cancel := awaitAnswer(ctx, nc, requestTimeout)
 	defer cancel()
 	if l.js, err = jetstream.NewWithAPIPrefix(nc, l.apiPrefix()); err == nil {
 		_, err = l.js.Stream(ctx, l.stream)

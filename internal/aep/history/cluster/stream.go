@@ -69,7 +69,7 @@ func fromLeader(stream jetstream.Stream) (*jetstream.StreamInfo, error) {
 }
 
 func (l *Log) find(ctx context.Context, name string) (jetstream.Stream, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := awaitAnswer(ctx, l.nc, requestTimeout)
 	defer cancel()
 	return l.js.Stream(ctx, name)
 }
@@ -83,7 +83,7 @@ func (l *Log) create(ctx context.Context) (jetstream.Stream, error) {
 		}
 		return stream, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := awaitAnswer(ctx, l.nc, requestTimeout)
 	defer cancel()
 	stream, err := l.js.CreateStream(ctx, jetstream.StreamConfig{
 		Name:               l.stream,
@@ -126,7 +126,7 @@ func (l *Log) raiseGeneration(ctx context.Context, config jetstream.StreamConfig
 		config.Metadata = map[string]string{}
 	}
 	config.Metadata[keyGeneration] = strconv.Itoa(old.generation + 1)
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := awaitAnswer(ctx, l.nc, requestTimeout)
 	defer cancel()
 	_, err := l.js.UpdateStream(ctx, config)
 	return err
