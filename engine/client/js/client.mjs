@@ -474,12 +474,15 @@ async function demandHealth(status, body) {
 
 /** The milliseconds that a direct connection has to open, at first. */
 const firstPatience = 2000;
+/** The same while plain HTTP needs the proxy. Behind a firewall that drops packets, each request waits for it twice. */
+const shortPatience = 300;
 
 /** The proxy that the environment names for the relay. It is used only where no direct connection opens. */
 class Detour {
 	#node = /** @type {NodeJS.Process} */ (runtime);
 	#isBun = "Bun" in globalThis;
 	#patience = firstPatience;
+	#neededProxy = false; // for the last plain request or socket, if nothing has failed since
 	/** @type {Promise<boolean> | undefined} whether a direct connection opens; kept until something fails */
 	#isDirect;
 	/** @type {unknown} */
@@ -515,17 +518,19 @@ class Detour {
 
 		// The proxy would read the token, and a relay that restarts refuses connections just as a firewall does.
 		// So the relay must be up, and then still be out of direct reach. That holds for this one request or socket.
-		this.forget();
+		this.#isDirect = undefined;
 		signal.throwIfAborted();
 		await withChild(signal, (child) => within(isBunsFetch ? this.#probeByFetch(child) : this.#probeByTunnel(child), 10_000, child, "the request for /healthz"));
 		this.#patience = firstPatience;
 		this.isUsed = !await this.#opensDirectly();
-		this.#patience = firstPatience; // or each request behind a silent firewall would wait longer
+		this.#patience = firstPatience; // the attempt has doubled it
+		this.#neededProxy = this.isUsed;
 		return this.isUsed ? this.#proxyRoute() : directRoute;
 	}
 
 	forget() {
 		this.#isDirect = undefined;
+		this.#neededProxy = false;
 	}
 
 	#proxyRoute() {
@@ -547,7 +552,7 @@ class Detour {
 			? [this.#node.getBuiltinModule("node:net").connect(endpointOf(this.relay)).on("error", () => result.resolve(false))]
 			: connectThrough(globalDispatcher().dispatcher, this.relay, result.resolve);
 		for (const socket of sockets) socket.on("connect", () => result.resolve(true));
-		const deadline = new Deadline(this.#patience, () => {
+		const deadline = new Deadline(this.#neededProxy ? shortPatience : this.#patience, () => {
 			this.#patience = Math.min(2 * this.#patience, 8000); // the direct way may only be slow
 			result.resolve(false);
 		});

@@ -31,6 +31,11 @@ func TestOnlyDataFramesEndASilence(t *testing.T) {
 	runNode(t, "testdata/frames.mjs", seed)
 }
 
+// Covers R4453.
+func TestOnlyTheFirstRequestWaitsLongForASilentFirewall(t *testing.T) {
+	runNode(t, "testdata/firewall.mjs")
+}
+
 func TestAFollowDoesNotKeepLongIDs(t *testing.T) {
 	runNode(t, "--expose-gc", "testdata/longids.mjs")
 }

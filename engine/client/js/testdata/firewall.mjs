@@ -1,0 +1,54 @@
+// Lists sessions over plain HTTP behind a firewall that drops packets, and notes how long each direct attempt may take.
+
+import assert from "node:assert/strict";
+import dns from "node:dns";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { connect } from "../client.mjs";
+
+// It is both the proxy and the relay.
+let isHealthy = true;
+const server = createServer((request, response) => {
+	const health = { ok: isHealthy };
+	isHealthy = true;
+	response.end(JSON.stringify(request.url === "/healthz" ? health : { sessions: [], cursor: "c" }));
+});
+server.on("connect", (_, socket) => {
+	socket.write("HTTP/1.1 200 OK\r\n\r\n");
+	server.emit("connection", socket);
+});
+await once(server.listen(0, "127.0.0.1"), "listening");
+const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+Object.assign(process.env, { http_proxy: `http://127.0.0.1:${port}`, no_proxy: "other.test" });
+
+// A lookup never ends. The client's next timer is that attempt's limit, and fires at once.
+/** @type {number[]} */
+const limits = [];
+let isConnecting = false;
+const realTimeout = setTimeout;
+Object.assign(dns, { lookup: () => (isConnecting = true) });
+Object.assign(globalThis, {
+	setTimeout(/** @type {() => void} */ action, /** @type {number} */ ms) {
+		const isLimit = isConnecting && new Error().stack?.includes("Deadline"); // undici has timers too
+		if (!isLimit) return realTimeout(action, ms);
+		isConnecting = false;
+		limits.push(ms);
+		return realTimeout(action, 0);
+	},
+});
+
+const client = connect({ url: "http://relay.test", token: "t", onProblem() {} });
+
+async function limitsOfACall() {
+	await client.sessions();
+	return limits.splice(0);
+}
+
+assert.deepEqual(await limitsOfACall(), [2000, 2000]);
+assert.deepEqual(await limitsOfACall(), [300, 300]);
+isHealthy = false; // after a failure, the direct way gets its full time again
+const [first, ...retried] = await limitsOfACall();
+assert.equal(first, 300);
+assert.deepEqual(retried.map((ms) => ms >= 2000), [true, true]);
+console.log("passed");
+process.exit();
