@@ -76,16 +76,18 @@ class Guard:
                     awaited = self.call(work.send, None)
                 else:
                     awaited = self.call(work.throw, error)
+                error = None
+                yield awaited
             except StopIteration as end:
                 return cast(T, end.value)
-            finally:
-                error = None
-            try:
-                yield awaited
             except GeneratorExit:  # the garbage collector must not wait for a lock
                 work.close()
                 raise
             except BaseException as thrown:
+                if inspect.getcoroutinestate(work) == inspect.CORO_CLOSED:
+                    error = None  # or the traceback would refer to itself
+                    raise
+                # A cancellation, or an exit in on_problem or in a signal's handler.
                 error = thrown
 
 

@@ -202,6 +202,26 @@ asyncio.run(main())
 """
         self.run_program(program, "refused")
 
+    def test_an_exit_in_on_problem_unwinds_the_publisher(self) -> None:
+        program = """
+def leave(problem):
+    if problem.kind == "unreachable":
+        sys.exit()
+def fail():
+    raise OSError("no token")
+client = connect(token=fail, on_problem=leave)
+async def main():
+    await client.session().emit("session.started")
+    await asyncio.Event().wait()
+try:
+    asyncio.run(main())
+except SystemExit:
+    coroutines = [each for each in gc.get_objects() if inspect.iscoroutine(each)]
+    print([each.__name__ for each in coroutines if each.cr_frame], flush=True)
+    os._exit(0)
+"""
+        self.assertEqual(self.run_program("import gc, inspect" + program), "[]\n")
+
     def test_a_first_use_at_the_exit_delivers(self) -> None:  # R4452
         program = """
 url = os.environ["SLUICE_URL"].replace("127.0.0.1", "localhost")
