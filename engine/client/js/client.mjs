@@ -749,8 +749,11 @@ class Relay {
 	/** Returns a successful response. @param {string} path @param {string} token @param {AbortSignal} signal */
 	async get(path, token, signal, accept = "application/json") {
 		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
-		const fetching = fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store", ...await this.route("fetch", signal) });
-		const response = await within(fetching, 10_000, signal, "the request");
+		/** @param {Json} route */
+		const request = (route, ms = 10_000) => within(fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store", ...route }), ms, signal, "the request");
+		// If the proxy has failed its probe, a fetch that the program has replaced may still know a way.
+		const lastResort = (/** @type {unknown} */ proxysError) => request(directRoute, firstPatience).catch(() => Promise.reject(proxysError));
+		const response = await this.route("fetch", signal).then(request, lastResort);
 		if (!response.ok) throw new HTTPError(response, await within(response.text(), 10_000, signal, "the request"));
 		return response;
 	}

@@ -36,6 +36,11 @@ func TestOnlyTheFirstRequestWaitsLongForASilentFirewall(t *testing.T) {
 	runNode(t, "testdata/firewall.mjs")
 }
 
+// Covers R4101.
+func TestAProgramsOwnFetchWorksBesideAProxyThatRefuses(t *testing.T) {
+	runNode(t, "testdata/wrapped.mjs")
+}
+
 func TestAFollowDoesNotKeepLongIDs(t *testing.T) {
 	runNode(t, "--expose-gc", "testdata/longids.mjs")
 }

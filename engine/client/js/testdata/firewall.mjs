@@ -49,6 +49,6 @@ assert.deepEqual(await limitsOfACall(), [300, 300]);
 isHealthy = false; // after a failure, the direct way gets its full time again
 const [first, ...retried] = await limitsOfACall();
 assert.equal(first, 300);
-assert.deepEqual(retried.map((ms) => ms >= 2000), [true, true]);
+assert.deepEqual(retried.map((ms) => ms >= 2000), [true, true, true]); // the first is the failed request's last resort
 console.log("passed");
 process.exit();
