@@ -16,11 +16,11 @@ import (
 // remoteLog is a cluster's log that remembers no ids. Memory's faults apply to each batch.
 type remoteLog struct {
 	*historytest.Memory
-	isDown atomic.Bool
+	isDown, interrupted atomic.Bool
 }
 
-func (*remoteLog) Interrupted() bool  { return false }
-func (*remoteLog) CommitBytes() int64 { return 1 << 30 }
+func (l *remoteLog) Interrupted() bool { return l.interrupted.Load() }
+func (*remoteLog) CommitBytes() int64  { return 1 << 30 }
 
 func (l *remoteLog) AppendEach(ctx context.Context, batches []history.NewBatch) (uint64, error) {
 	return fileShape{Log: l.Memory}.AppendEach(ctx, batches)
@@ -30,6 +30,7 @@ func (l *remoteLog) Settle(ctx context.Context, _ string) (history.Settlement, e
 	if l.isDown.Load() {
 		return history.Settlement{}, io.EOF
 	}
+	l.interrupted.Store(false)
 	end, err := l.Append(ctx, time.Now().String(), nil)
 	return history.Settlement{End: end}, err
 }
@@ -146,6 +147,28 @@ func TestWhatWaitsBehindAnErasureFails(t *testing.T) {
 		other.is(nil)
 		deletion.is(history.ErrErased)
 		n.saw("end-a b1")
+	})
+}
+
+// Covers R4400. The erasure lies behind the end that the node has found after the first outage.
+func TestASecondOutageWhileANodeCatchesUpCountsToo(t *testing.T) {
+	inOutage(t, 0, func(n *diskNode, log *remoteLog) {
+		_, _ = log.Append(t.Context(), "takes the fault", nil)
+		n.apply = 100 * time.Millisecond
+		log.isDown.Store(false)
+		log.interrupted.Store(true)
+		release := log.Lag()
+		r := history.Record{Fleet: "a", Text: []byte("a1")}
+		from := history.Origin{Fleet: namedFleet{n.node, "a"}}
+		former := n.call(func(done func(error)) error { return n.SubmitFrom(from, []history.Record{r}, done) })
+		time.Sleep(time.Second)
+
+		log.interrupted.Store(true)
+		marker := history.Pack([]history.Record{{Kind: history.KindErase, Fleet: "a", Text: []byte("end-a")}})
+		_, _ = log.Append(t.Context(), "another node's", []history.Group{marker})
+		release()
+		former.is(history.ErrErased)
+		n.saw("[ ] end-a")
 	})
 }
 

@@ -147,7 +147,8 @@ func (w *writer) lengthLocked(queue []*waiter, limit commitSize) (n int, size co
 
 // store packs and appends a commit. It returns when the next one may be appended.
 func (w *writer) store(c *commit) error {
-	if w.log.remote != nil && w.log.remote.Interrupted() {
+	// Catching up can take long, and another outage may fall into that time.
+	for w.log.remote != nil && w.log.remote.Interrupted() {
 		if _, err := w.settle(""); err != nil {
 			return err
 		}

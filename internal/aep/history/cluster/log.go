@@ -50,7 +50,9 @@ type Log struct {
 	turns turns
 	draft *draft // owned by the caller of Save
 
-	fenced string // owned by the caller of Settle: the id of the latest fence
+	// Owned by the caller of Settle and Interrupted.
+	fenced  string    // the id of the latest fence
+	settled time.Time // when Settle last succeeded
 
 	stop    context.CancelFunc
 	beating sync.WaitGroup

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -14,7 +15,7 @@ var _ history.RemoteLog = (*Log)(nil)
 // Interrupted implements history.RemoteLog. The silence covers a process that was suspended, and
 // has yet to notice what became of its connection.
 func (l *Log) Interrupted() bool {
-	return l.link.interrupted.Load() || l.nodes.Silence() >= silentBeats*l.cfg.Heartbeat
+	return l.link.interrupted.Load() || min(l.nodes.Silence(), time.Since(l.settled)) >= silentBeats*l.cfg.Heartbeat
 }
 
 // Settle implements history.RemoteLog (R4401).
@@ -26,6 +27,7 @@ func (l *Log) Interrupted() bool {
 func (l *Log) Settle(ctx context.Context, id string) (s history.Settlement, err error) {
 	l.link.interrupted.Store(false)
 	if s, err = l.settle(ctx, id); err == nil {
+		l.settled = time.Now()
 		return s, nil
 	}
 	l.link.interrupted.Store(true)

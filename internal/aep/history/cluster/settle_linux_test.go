@@ -44,6 +44,19 @@ func TestSettleEndsAnAppend(t *testing.T) {
 	}
 }
 
+// Covers R4400. No follower runs, so the node never hears its heartbeat.
+func TestSettleEndsTheInterruptionOfASilentNode(t *testing.T) {
+	t.Parallel()
+	r := openRig(t, Config{URL: natstest.Start(t, 1).URL(), MaxBytes: 1 << 20, Heartbeat: time.Hour})
+	if !r.Interrupted() {
+		t.Error("a silent node is not interrupted")
+	}
+	poll.Until(t, "it is settled", func() bool {
+		_, err := r.Settle(t.Context(), "")
+		return err == nil && !r.Interrupted()
+	})
+}
+
 // Covers R812, R4401.
 func TestACommitWithoutAnAnswerIsNotStoredAgainWhenItsIDIsForgotten(t *testing.T) {
 	t.Parallel()
