@@ -47,6 +47,7 @@ func (l *Log) keepBeating(ctx context.Context) {
 // beat stores a heartbeat. It returns at the first answer, and listens for a
 // second in the background.
 func (l *Log) beat(ctx context.Context) error {
+	defer l.link.expectAnswer(l.cfg.Heartbeat)()
 	answers, err := l.nc.SubscribeSync(l.nc.NewInbox())
 	if err != nil {
 		return err

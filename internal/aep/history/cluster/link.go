@@ -22,16 +22,36 @@ const (
 	// minBacklogBytes is more than pings and requests leave in a send queue. The kernel of a
 	// server that hangs still takes those.
 	minBacklogBytes = 4 << 10
+	// unheardBeats is for how many intervals a heartbeat may wait while bytes only arrive. Its
+	// answer may be behind them: another node's largest commit takes 17 s at 2 Mbit/s.
+	unheardBeats = 15
 )
 
-var errQuiet = errors.New("no bytes have moved for 4 s")
+var (
+	errQuiet   = errors.New("no bytes have moved for 4 s")
+	errUnheard = errors.New("bytes arrive, but nothing that is sent reaches the server")
+)
 
 // netLink is the way to NATS, across all connections.
 type netLink struct {
 	// interrupted is set when a connection ends, and when a heartbeat fails.
 	interrupted atomic.Bool
+	// patience is how many samples the heartbeat that is on its way may take, or 0 without one.
+	patience atomic.Int64
+	// hasReceipt is set when a server confirms a part of an atomic batch, or a heartbeat ends.
+	hasReceipt atomic.Bool
 	// commits counts unpacked bytes, and fetches those of messages.
 	commits, fetches gauge
+}
+
+// expectAnswer has the connection dropped if a heartbeat stays unanswered, and nothing else shows
+// that the server gets what is sent (R4405).
+func (k *netLink) expectAnswer(interval time.Duration) (end func()) {
+	k.patience.Store(max(int64(unheardBeats*interval/sampleInterval), quietSamples))
+	return func() {
+		k.patience.Store(0)
+		k.hasReceipt.Store(true)
+	}
 }
 
 // Dial implements nats.CustomDialer.
@@ -57,7 +77,7 @@ type watchedConn struct {
 
 	// Atomic.
 	hasRead atomic.Bool // since the last sample
-	dropped atomic.Bool
+	dropped atomic.Pointer[error]
 }
 
 func (c *watchedConn) Read(p []byte) (int, error) {
@@ -65,8 +85,8 @@ func (c *watchedConn) Read(p []byte) (int, error) {
 	if n > 0 {
 		c.hasRead.Store(true)
 	}
-	if err != nil && c.dropped.Load() {
-		err = errQuiet
+	if why := c.dropped.Load(); err != nil && why != nil {
+		err = *why
 	}
 	return n, err
 }
@@ -82,7 +102,8 @@ func (c *watchedConn) Close() error {
 func (c *watchedConn) watch() {
 	ticker := time.NewTicker(sampleInterval)
 	defer ticker.Stop()
-	for quiet, backlog := 0, 0; quiet < quietSamples; {
+	var quiet, unheard int64
+	for backlog := 0; ; {
 		select {
 		case <-c.closed:
 			return
@@ -96,8 +117,24 @@ func (c *watchedConn) watch() {
 		if c.hasRead.Swap(false) || isDraining {
 			quiet = 0
 		}
+		unheard++
+		patience := c.link.patience.Load()
+		if c.link.hasReceipt.Swap(false) || isDraining || patience == 0 {
+			unheard = 0
+		}
+		switch {
+		case quiet >= quietSamples:
+			c.drop(errQuiet)
+			return
+		case unheard > patience:
+			c.drop(errUnheard)
+			return
+		}
 	}
-	c.dropped.Store(true)
+}
+
+func (c *watchedConn) drop(why error) {
+	c.dropped.Store(&why)
 	// Discard what is unsent. The kernel would deliver it when the link returns, even minutes
 	// later, and behind an erasure.
 	_ = c.socket.SetLinger(0) // fails only if it is closed

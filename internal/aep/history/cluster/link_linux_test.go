@@ -66,6 +66,19 @@ func TestASilentConnectionIsDropped(t *testing.T) {
 	n.expect("a1")
 }
 
+// Covers R863, R4405. The other node's heartbeats keep arriving.
+func TestAConnectionThatOnlyReceivesIsDropped(t *testing.T) {
+	t.Parallel()
+	direct, linked, link := linkedConfig(t, 0)
+	direct.Heartbeat, linked.Heartbeat = 100*time.Millisecond, 100*time.Millisecond
+	openRig(t, direct)
+	n := startNode(t, openRig(t, linked).Log)
+	release, _ := link.HoldRequests()
+	defer release()
+	n.await(nil, n.enqueue("a1", 0))
+	n.expect("a1")
+}
+
 // Covers R4404. Other traffic does not keep a request waiting whose answer never comes.
 func TestARequestWithoutAnAnswerTimesOut(t *testing.T) {
 	t.Parallel()

@@ -105,7 +105,7 @@ func (l *Log) join(ctx context.Context) error {
 	}
 	l.warnOfSettings(info.Config)
 	l.receipts = l.nc.NewInbox()
-	if _, err := l.nc.Subscribe(l.receipts, func(*nats.Msg) {}); err != nil {
+	if _, err := l.nc.Subscribe(l.receipts, func(*nats.Msg) { l.link.hasReceipt.Store(true) }); err != nil {
 		return err
 	}
 	l.nodes, err = newNodes(l.nc, l.prefix, rand.Text()[:12], l.cfg.Version, l.cfg.Heartbeat)
