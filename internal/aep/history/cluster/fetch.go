@@ -64,7 +64,9 @@ func (g getter) fetch(ctx context.Context, from uint64, count, maxBytes int) ([]
 	for _, m := range messages {
 		size += len(m.data)
 	}
-	g.gauge.note(size, time.Since(began), true)
+	if len(messages) > 0 { // a replica that does not answer says nothing about the link
+		g.gauge.note(size, time.Since(began), true)
+	}
 	if len(messages) > 0 && messages[0].number == from {
 		return messages, nil
 	}

@@ -54,6 +54,29 @@ func TestANodeStartsFromASlowNATS(t *testing.T) {
 	n.expect(want...)
 }
 
+// Covers R4403. NATS hands a frozen replica its share of the direct gets, so smaller fetches
+// would only meet it more often.
+func TestAFetchWithoutAnAnswerSaysNothingAboutTheLink(t *testing.T) {
+	t.Parallel()
+	direct, _, _ := linkedConfig(t, 0)
+	r := openRig(t, direct)
+	if _, err := r.nc.SubscribeSync("frozen"); err != nil {
+		t.Fatal(err)
+	}
+	g := r.getter()
+	g.gauge = new(gauge)
+	g.api = func(request string) string {
+		if request == "DIRECT.GET" {
+			return "frozen"
+		}
+		return r.api(request)
+	}
+	messages, err := g.fetch(t.Context(), 1, maxFetchMessages, maxFetchBytes)
+	if got := g.gauge.bytes(); len(messages) != 1 || got != firstTransferBytes {
+		t.Errorf("fetch = %d messages, %v, and the next may have %d bytes", len(messages), err, got)
+	}
+}
+
 // Covers R4404. The link's kernel still acknowledges the pings.
 func TestASilentConnectionIsDropped(t *testing.T) {
 	t.Parallel()
