@@ -8,6 +8,9 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
+// RoomHeader says how many more bytes an owner may store, at least (R4436).
+const RoomHeader = "Sync-Room"
+
 // AppendError appends an error body (S4). message is shown to users and should
 // not contain input.
 func AppendError(dst []byte, code Code, message string) []byte {

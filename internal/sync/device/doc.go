@@ -27,8 +27,8 @@
 // Over a connection with high latency, requests overlap: the chunks of all files share
 // a pool (pool.go), and several pushes (inflight.go) and pages (pager.go) are in
 // flight at once. Their number adapts to the time that they take (window.go) and to
-// the relay's limits (concurrency.go). Files of several chunks are stored one after
-// another, so that a full relay has whole ones (fileorder.go).
+// the relay's limits (concurrency.go). Where room may run out, files are stored one
+// after another, so that a full relay has whole ones (fileorder.go).
 //
 // A blob is a manifest, stored as a row of the table "blob", and sealed chunks
 // named by their hashes (D50, D51). Every device that holds chunks uploads them.

@@ -6,13 +6,15 @@ import (
 	"sync"
 )
 
+// ampleRoom holds all chunks in a pool, and so the rest of every earlier file.
+const ampleRoom = poolPlaces * maxSealedBytes
+
 // fileOrder keeps the files of one delivery from sharing the last of a relay's room,
 // where they might all stay incomplete (R4275).
 //
-// A device cannot know that room: all owners share MAX_TOTAL_BYTES, and no relay
-// reports it. So a file of several chunks is stored only when all earlier files have
-// ended. Its lookups need not wait. Nor need a file of one chunk, which is stored
-// whole or not at all.
+// Unless the relay reports ampleRoom, a file of several chunks is stored only when all
+// earlier files have ended. Its lookups need not wait. Nor need a file of one chunk,
+// which is stored whole or not at all.
 //
 // Any goroutine may use a fileOrder.
 type fileOrder struct {

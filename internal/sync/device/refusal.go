@@ -26,6 +26,7 @@ type Refusal struct {
 
 	owner  string // the owner of the request
 	closed bool   // the response ended its connection
+	room   int64  // bytes that the owner may still store; 0 if unknown
 }
 
 func (r *Refusal) Error() string {

@@ -119,6 +119,7 @@ func (r *remote) refusal(resp *http.Response, path string) *Refusal {
 		Status: resp.StatusCode, RetryAfter: client.RetryAfter(resp.Header.Get("Retry-After"), r.now()), owner: r.id.OwnerID,
 		closed: resp.Close,
 	}
+	f.room, _ = strconv.ParseInt(resp.Header.Get(syncwire.RoomHeader), 10, 64) // most answers have none
 	if to, err := resp.Location(); err == nil && resp.StatusCode/100 == 3 {
 		// Without the route and the query, it is an address to add (D48).
 		address := url.URL{Scheme: to.Scheme, Host: to.Host, Path: strings.TrimSuffix(to.Path, path)}

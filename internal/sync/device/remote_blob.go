@@ -31,11 +31,17 @@ func (r *remote) chunkRequest(method, hash string, body []byte, size int) reques
 // headBlob reports whether the relay has a chunk (S45). An unknown owner has
 // none.
 func (r *remote) headBlob(ctx context.Context, hash string) (bool, error) {
+	there, _, err := r.lookUp(ctx, hash)
+	return there, err
+}
+
+// lookUp is headBlob. For an absent chunk it also returns the relay's room in bytes, or 0.
+func (r *remote) lookUp(ctx context.Context, hash string) (there bool, room int64, err error) {
 	answer, err := r.send(ctx, r.chunkRequest(http.MethodHead, hash, nil, 0), maxAttempts)
-	if _, absent := refused(err, http.StatusNotFound); absent {
-		return false, nil
+	if f, absent := refused(err, http.StatusNotFound); absent {
+		return false, f.room, nil
 	}
-	return err == nil && answer != nil, err
+	return err == nil && answer != nil, 0, err
 }
 
 // putBlob stores a chunk at the relay. The bytes are borrowed until return.

@@ -110,10 +110,11 @@ func (v *delivery) add(transit context.Context, p *pool, m *synccrypt.Manifest) 
 		if !v.d.chunks().holds(m.Chunks[i]) {
 			return nil // a device that holds it uploads it
 		}
-		if there, err := v.r.headBlob(ctx, m.Chunks[i].Hash); there || err != nil {
+		there, room, err := v.r.lookUp(ctx, m.Chunks[i].Hash)
+		if there || err != nil {
 			return err
 		}
-		if len(m.Chunks) > 1 {
+		if len(m.Chunks) > 1 && room < ampleRoom {
 			if err := awaitEarlier(ctx); err != nil {
 				return err
 			}

@@ -161,12 +161,15 @@ func TestQuotaStopsBlobsOnly(t *testing.T) {
 	f("blob_too_large", "MAX_BLOB_BYTES=1000")
 }
 
-// Files that share the last room must not all stay incomplete. Covers R4275.
+// Files that share the last room must not all stay incomplete. Covers R4275 and R4436.
 func TestFilesThatFitAreCompleted(t *testing.T) {
-	for _, setting := range []string{"MAX_OWNER_BYTES", "MAX_TOTAL_BYTES"} {
-		h := newHouse(t, fmt.Sprintf("%s=%d", setting, 7*chunk))
+	t.Parallel()
+	f := func(setting string, fit int, alter func(*http.Response) error) {
+		t.Helper()
+		h := newHouse(t, fmt.Sprintf("%s=%d", setting, (3*fit+1)*chunk))
+		h.set(nil, alter)
 		d := newTestDevice(t, newKey(t), "", h)
-		const files, fit = 10, 2
+		files := fit + 8
 		for range files {
 			attach(t, d, bytesOf(12, 3*chunk))
 		}
@@ -174,10 +177,38 @@ func TestFilesThatFitAreCompleted(t *testing.T) {
 		if err := d.newLink(soleRelay(t, d), false, nil).blobs(t.Context(), true); err != nil {
 			t.Fatal(err)
 		}
-		if queued := soleRelay(t, d).Blobs; queued != files-fit {
-			t.Errorf("%s: %d files are complete, want %d", setting, files-queued, fit)
+		if whole := files - int(soleRelay(t, d).Blobs); whole != fit {
+			t.Errorf("%s: %d files are complete, want %d", setting, whole, fit)
 		}
 	}
+	const plenty = poolPlaces/3 + 2 // the room is ample at first
+	f("MAX_OWNER_BYTES", plenty, nil)
+	f("MAX_TOTAL_BYTES", plenty, nil)
+	f("MAX_TOTAL_BYTES", 2, func(r *http.Response) error {
+		r.Header.Del("Sync-Room")
+		return nil
+	})
+}
+
+// Otherwise each file costs a round trip. Covers R4275 and R4436.
+func TestFilesOverlapWhileThereIsRoom(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	d := newTestDevice(t, newKey(t), "", h)
+	putRow(t, d, "t", "1", `{}`)
+	syncAll(t, d)
+	first, second := attach(t, d, bytesOf(1, chunk+1)), attach(t, d, bytesOf(2, chunk+1))
+	if second.BlobID < first.BlobID {
+		first = second
+	}
+	h.set(func(_ http.ResponseWriter, r *http.Request) bool {
+		isHeld := r.URL.Path == blobPath(first.Chunks[0].Hash)
+		if isHeld && !poll.Within(patience, func() bool { return h.puts.Load() >= 3 }) {
+			t.Error("the second file waits for the first")
+		}
+		return false
+	}, nil)
+	syncAll(t, d)
 }
 
 func TestOneBlobTooLarge(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
 
+const noSuchChunk = "chunk not found for this owner"
+
 // storeCode maps a store error to its response.
 type storeCode struct {
 	err     error
@@ -31,7 +33,7 @@ func storeCodes(c *Config) []storeCode {
 		{errTokenInvitation, syncwire.RegistrationRefused, errTokenInvitation.Error()},
 		{syncstore.ErrQuota, syncwire.QuotaExceeded, fmt.Sprintf("the owner would store more than %d bytes (MAX_OWNER_BYTES)", c.MaxOwnerBytes)},
 		{syncstore.ErrRelayFull, syncwire.RelayFull, fmt.Sprintf("the relay would store more than %d bytes (MAX_TOTAL_BYTES)", c.MaxTotalBytes)},
-		{syncstore.ErrUnknownBlob, syncwire.UnknownBlob, "chunk not found for this owner"},
+		{syncstore.ErrUnknownBlob, syncwire.UnknownBlob, noSuchChunk},
 		{syncstore.ErrStaleCursor, syncwire.StaleCursor, "the cursor was not issued by this database"},
 		{syncstore.ErrBusy, syncwire.Busy, fmt.Sprintf(
 			"the database was locked for %v, or more than %d writes or %d bytes are waiting for it (fixed limit)",

@@ -3,13 +3,18 @@ package syncserver
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
+
+// maxReportedRoom hides what other owners store, until the relay is nearly full.
+const maxReportedRoom = 64 << 20
 
 // withHash validates the hash in a chunk's path and reads the owner, or answers
 // 400 (S45).
@@ -42,6 +47,9 @@ func (s *Surface) getBlob(rq *request) {
 	if isHead || matches(rq.head.Values("If-None-Match"), hash) {
 		s.job(rq.x, func() func(*serve.Exchange) {
 			n, err := s.store.BlobSize(auth, hash)
+			if isHead && errors.Is(err, syncstore.ErrUnknownBlob) {
+				return s.answerAbsent(auth)
+			}
 			return func(x *serve.Exchange) { s.answerSize(x, isHead, hash, n, err) }
 		})
 		return
@@ -56,6 +64,17 @@ func (s *Surface) getBlob(rq *request) {
 			s.lend(x, &http1.Response{Status: 200, Fields: blobFields(hash), Body: body, KeepAlive: true})
 		}
 	})
+}
+
+// answerAbsent prepares the 404 of a HEAD, off the loop. An upload usually follows, so it
+// reports the room (R4436).
+func (s *Surface) answerAbsent(auth syncstore.Auth) func(*serve.Exchange) {
+	room, err := s.store.Room(auth)
+	if err != nil {
+		return func(x *serve.Exchange) { s.fail(x, err) }
+	}
+	field := http1.Field{Name: syncwire.RoomHeader, Value: strconv.FormatInt(min(room, maxReportedRoom), 10)}
+	return func(x *serve.Exchange) { s.refusedWith(x, syncwire.UnknownBlob, with(jsonFields, field), noSuchChunk) }
 }
 
 // answerSize answers HEAD, and a GET whose client has the chunk already.

@@ -159,3 +159,22 @@ func TestBlobAborted(t *testing.T) {
 	poll.Check(r.t, "gone", func() bool { return r.server.Conns() == 0 })
 	r.unknown("aborted")
 }
+
+// Covers R4436.
+func TestLookupReportsTheRoom(t *testing.T) {
+	f := func(owner, total int64, want string) {
+		t.Helper()
+		r := newRig(t, func(c *Config) { c.MaxOwnerBytes, c.MaxTotalBytes = owner, total })
+		room := func(token string) string {
+			return r.do("HEAD", blobPath(hashOf("absent")), token, "").Header.Get("Sync-Room")
+		}
+		toNewOwner := room(tokenA)
+		r.put("new", "12345", storedAnswer)
+		if toNewOwner != "" || room(tokenB) != "" || room(tokenA) != want {
+			t.Errorf("got %q for a new owner, %q for a stranger, and %q; want %s", toNewOwner, room(tokenB), room(tokenA), want)
+		}
+	}
+	f(100, 0, "95")
+	f(100, 50, "45")
+	f(1<<30, 1<<30, "67108864")
+}

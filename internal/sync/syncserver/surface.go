@@ -33,6 +33,7 @@ type Reader interface {
 	Status(syncstore.Auth) (syncstore.Status, error)
 	Blob(auth syncstore.Auth, hash string) ([]byte, error)
 	BlobSize(auth syncstore.Auth, hash string) (int64, error)
+	Room(syncstore.Auth) (int64, error)
 }
 
 // Parts holds a surface's dependencies.

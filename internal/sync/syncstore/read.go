@@ -181,6 +181,19 @@ func (s *Store) BlobSize(auth Auth, hash string) (int64, error) {
 	return size, err
 }
 
+// Room returns how many more bytes the owner may store (S20).
+func (s *Store) Room(auth Auth) (room int64, err error) {
+	err = s.snapshot(func(v view) error {
+		a, err := v.account(auth)
+		room = s.cfg.OwnerBytes - a.stored
+		return err
+	})
+	if s.cfg.TotalBytes != Unlimited {
+		room = min(room, s.cfg.TotalBytes-s.stats.totalBytes.Load())
+	}
+	return max(room, 0), err
+}
+
 func (s *Store) blobRow(auth Auth, hash, query string, dest any) error {
 	return s.snapshot(func(v view) error {
 		if _, err := v.account(auth); err != nil {
