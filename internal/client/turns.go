@@ -38,7 +38,7 @@ type Turns struct {
 	// Guarded by mu.
 	queue     []*turn // one for each waiting call of Run
 	running   int
-	repeating int       // of the running steps, those that were refused before
+	repeating int       // of the running steps, those that were refused before and may be again
 	overlaps  int       // how many steps have begun while another ran
 	suspect   bool      // steps have overlapped since one was last refused alone
 	resized   time.Time // when a step was last refused, or one more was let run
@@ -51,14 +51,16 @@ type turn struct {
 	start chan struct{} // receives when the step counts as running
 
 	// Guarded by Turns.mu. Only Run's goroutine changes refusals.
-	refusals int
-	overlaps int // Turns.overlaps before it began
+	refusals    int
+	isRepeating bool // it counts in Turns.repeating
+	overlaps    int  // Turns.overlaps before it began
 }
 
 // Step is a piece of work that uses one connection at a time.
 type Step struct {
-	// Do does the work. It must not run another step of the same Turns.
-	Do func() error
+	// Do does the work. It must not run another step of the same Turns. If it holds its
+	// connection for long, it calls admitted once it has that, so that the next steps need not wait.
+	Do func(admitted func()) error
 	// Crowded reports whether an error of Do may be due to a limit on connections, and returns the
 	// least time to wait. Do must then be safe to repeat.
 	Crowded func(error) (wait time.Duration, ok bool)
@@ -86,7 +88,7 @@ func (t *Turns) Run(ctx context.Context, s Step) error {
 			}
 			_ = Pause(ctx, max(time.Until(notBefore), t.lag(me))) // if ctx has ended, the step says so
 		}
-		err := s.Do()
+		err := s.Do(func() { t.admit(me) })
 		wait, crowded := s.Crowded(err)
 		if !t.leave(me, crowded) {
 			return err
@@ -119,6 +121,7 @@ func (t *Turns) startFirstLocked() {
 	}
 	t.running++
 	if first.refusals > 0 {
+		first.isRepeating = true
 		t.repeating++
 	}
 	first.start <- struct{}{}
@@ -179,14 +182,33 @@ func (t *Turns) lag(me *turn) time.Duration {
 // or opened ahead.
 func (t *Turns) suspectLocked(me *turn) bool { return t.suspect || releaseOf(me.ctx) != nil }
 
+// admit lets the next step try, because a running one has its connection (R4437).
+func (t *Turns) admit(me *turn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.endRepeatLocked(me)
+	if t.repeating > 0 {
+		return
+	}
+	t.startFirstLocked()
+	if time.Since(t.resized) > firstProbe {
+		t.startFirstLocked() // the refusals seem to have passed, so the queue should drain
+	}
+}
+
+func (t *Turns) endRepeatLocked(me *turn) {
+	if me.isRepeating {
+		me.isRepeating = false
+		t.repeating--
+	}
+}
+
 // leave ends an attempt, and reports whether the step is queued for another.
 func (t *Turns) leave(me *turn, crowded bool) (again bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.running--
-	if me.refusals > 0 {
-		t.repeating--
-	}
+	t.endRepeatLocked(me)
 	alone := t.overlaps == me.overlaps
 	switch {
 	case !crowded, me.refusals == maxRepeats:
@@ -250,9 +272,14 @@ func releaseOf(ctx context.Context) func() {
 // InTurn calls do as a step of the [Turns] of ctx, or just once if ctx has none. It may repeat do
 // after a *Busy with 429 or 503.
 func (r *Relay) InTurn(ctx context.Context, do func() error) error {
+	return r.InLongTurn(ctx, func(func()) error { return do() })
+}
+
+// InLongTurn is [Relay.InTurn] for a step that holds its connection; see [Step].
+func (r *Relay) InLongTurn(ctx context.Context, do func(admitted func()) error) error {
 	turns, ok := ctx.Value(turnsKey{}).(*Turns)
 	if !ok {
-		return do()
+		return do(func() {})
 	}
 	return turns.Run(ctx, Step{
 		Do: do,

@@ -17,9 +17,11 @@ type limited struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	limit, open, most, requests int
+
+	reportsAdmission bool // immutable
 }
 
-func (l *limited) serve(d time.Duration) error {
+func (l *limited) serve(d time.Duration, admitted func()) error {
 	l.mu.Lock()
 	l.requests++
 	refuses := l.open >= l.limit
@@ -32,7 +34,11 @@ func (l *limited) serve(d time.Duration) error {
 		time.Sleep(trip)
 		return &Busy{Status: http.StatusServiceUnavailable}
 	}
-	time.Sleep(d)
+	time.Sleep(trip)
+	if l.reportsAdmission {
+		admitted()
+	}
+	time.Sleep(d - trip)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.open--
@@ -48,7 +54,7 @@ func (l *limited) run(ctx context.Context, workers, each int, d time.Duration) (
 	for range workers {
 		group.Go(func() {
 			for range each {
-				if err := relay.InTurn(ctx, func() error { return l.serve(d) }); err != nil {
+				if err := relay.InLongTurn(ctx, func(admitted func()) error { return l.serve(d, admitted) }); err != nil {
 					errs <- err
 				}
 			}
@@ -115,6 +121,26 @@ func TestStepsOverlapAgainAfterAPassingRefusal(t *testing.T) {
 	}
 }
 
+// Covers R4437.
+func TestLongStepsWaitOnlyAtALimit(t *testing.T) {
+	const steps = 60
+	for _, limit := range []int{1, 6, steps} {
+		synctest.Test(t, func(t *testing.T) {
+			l, began := &limited{reportsAdmission: true}, time.Now()
+			time.AfterFunc(trip/2, func() {
+				l.mu.Lock()
+				defer l.mu.Unlock()
+				l.limit = limit
+			})
+			failed := l.run(t.Context(), steps, 1, time.Minute)
+			rounds := time.Duration(steps / limit)
+			if took := time.Since(began); failed > 0 || took > rounds*(time.Minute+10*time.Second) {
+				t.Errorf("limit %d: %d have failed, after %v", limit, failed, took)
+			}
+		})
+	}
+}
+
 func TestCancelledStepLeavesTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, ctx := &limited{limit: 1}, WithTurns(t.Context())
@@ -124,7 +150,7 @@ func TestCancelledStepLeavesTheQueue(t *testing.T) {
 		brief, cancel := context.WithTimeout(ctx, 5*trip)
 		defer cancel()
 		relay := &Relay{HTTP: &http.Client{Transport: &http.Transport{}}}
-		if err := relay.InTurn(brief, func() error { return l.serve(trip) }); !errors.Is(err, context.DeadlineExceeded) {
+		if err := relay.InTurn(brief, func() error { return l.serve(trip, nil) }); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("error %v", err)
 		}
 		if l.run(ctx, 2, 1, trip) > 0 {

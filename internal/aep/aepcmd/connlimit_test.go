@@ -1,15 +1,22 @@
 package aepcmd
 
 import (
+	"bytes"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
@@ -76,4 +83,48 @@ func TestSessionsGivesUpAtABusyRelay(t *testing.T) {
 	if o.Code != cmdline.ExitFailed || !strings.Contains(o.Stderr, "503") || requests.Load() > 9 {
 		t.Errorf("%+v after %d requests", o, requests.Load())
 	}
+}
+
+// heldSocket calls hold before it passes on the end of a run.
+type heldSocket struct {
+	io.ReadWriteCloser
+	hold func()
+}
+
+func (s heldSocket) Read(p []byte) (int, error) {
+	n, err := s.ReadWriteCloser.Read(p)
+	if bytes.Contains(p[:n], []byte(`"type":"run.cancelled"`)) {
+		s.hold()
+	}
+	return n, err
+}
+
+// Covers R4437.
+func TestWaitDelaysNoCommandAfterAPassingRefusal(t *testing.T) {
+	t.Parallel()
+	s := newSteering(t)
+	s.startAgent("ef1", "docs", "control.cancel")
+	var sockets atomic.Int32
+	awaitAll := func() {
+		if !poll.Within(20*time.Second, func() bool { return sockets.Load() >= 6 }) {
+			t.Error("a command waits until another is completed")
+		}
+	}
+	relay := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.addr})
+	relay.ModifyResponse = func(r *http.Response) error {
+		if socket, ok := r.Body.(io.ReadWriteCloser); ok {
+			r.Body = heldSocket{socket, awaitAll}
+		}
+		return nil
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// The first two sockets are the roster's, and the one that is opened ahead for one command.
+		if r.URL.Path == "/socket" && slices.Contains([]int32{3, 4}, sockets.Add(1)) {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		relay.ServeHTTP(w, r)
+	}))
+	defer server.Close()
+	s.run(`control cancel --yes --wait --filter {"session":["ab1","cd1","ef1"]} --url `+server.URL, cmdline.ExitOK, "accepted", "")
 }

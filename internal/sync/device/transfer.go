@@ -95,7 +95,7 @@ func (r *remote) attemptInTurn(ctx context.Context, q request) (body []byte, err
 		return err
 	}
 	err = r.turns.Run(ctx, client.Step{
-		Do:      func() error { return q.window.run(ctx, q.size, attempt) },
+		Do:      func(func()) error { return q.window.run(ctx, q.size, attempt) },
 		Crowded: refusedConnection,
 		GiveWay: r.giveWay,
 	})

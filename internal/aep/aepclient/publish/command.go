@@ -174,7 +174,7 @@ func Command(ctx context.Context, relay *client.Relay, o Order) (Result, error) 
 		window: time.NewTimer(o.Window), outage: newOutage(o.Window, o.Notice),
 	}
 	defer c.window.Stop()
-	for done, err := c.firstConnection(ctx); ; done, err = c.connection(ctx) {
+	for done, err := c.firstConnection(ctx); ; done, err = c.connection(ctx, func() {}) {
 		switch {
 		case done:
 			return c.result, nil
@@ -218,23 +218,24 @@ type command struct {
 // firstConnection is connection, but takes turns with the caller's other steps if connections
 // are limited. Nothing is sent until then, so the wait does not use up the window.
 func (c *command) firstConnection(ctx context.Context) (done bool, err error) {
-	err = c.relay.InTurn(ctx, func() (err error) {
+	err = c.relay.InLongTurn(ctx, func(admitted func()) (err error) {
 		c.begun = time.Now()
 		c.window.Reset(c.order.Window)
-		done, err = c.connection(ctx)
+		done, err = c.connection(ctx, admitted)
 		return err
 	})
 	return done, err
 }
 
-// connection continues the command on a new connection. done reports whether
-// the result is final.
-func (c *command) connection(ctx context.Context) (done bool, err error) {
+// connection continues the command on a new connection, and calls connected once that is open.
+// done reports whether the result is final.
+func (c *command) connection(ctx context.Context, connected func()) (done bool, err error) {
 	t := &commandConn{command: c}
 	conn, err := c.connect(ctx, t.firstSubscriptions())
 	if err != nil {
 		return false, err
 	}
+	connected()
 	t.conn = conn
 	ctx, cancel := context.WithCancel(ctx)
 	messages := make(chan *message)
