@@ -87,7 +87,7 @@ func (l *link) tell(phase string, done, total int64) {
 // the steps after it still run: uploads pause, status shows the reason, and Sync
 // fails at its end (D47). atOnce overrides a pause.
 func (l *link) blobs(ctx context.Context, atOnce bool) error {
-	rel, r, err := l.open()
+	rel, _, err := l.open()
 	if err != nil || rel.Blobs == 0 {
 		return err
 	}
@@ -98,7 +98,8 @@ func (l *link) blobs(ctx context.Context, atOnce bool) error {
 	if err := l.verifyUploads(ctx); err != nil { // before this delivery replaces the record
 		return err
 	}
-	if rel, r, err = l.open(); err != nil {
+	rel, r, err := l.open() // that may have queued more files
+	if err != nil {
 		return err
 	}
 	v := &delivery{d: l.d, r: r, relay: rel, progress: l.progress}
