@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Counter names something that is counted for each grant.
@@ -27,8 +28,16 @@ const (
 	OtherGrants     = "(other)"
 )
 
+// keepExpiredNames is how long a name keeps its counters after its last token has expired,
+// even if others want them. So the series of somebody who works every day never start again.
+const keepExpiredNames = 24 * time.Hour
+
 type counters struct {
 	signed bool // immutable; it counts in counterTable.signed
+
+	// Guarded by the table's mu.
+	expires time.Time // of the grant that lasts longest
+	endless bool      // a grant never expires, or these are the counters of OtherGrants
 
 	values  [counterKinds]atomic.Int64
 	dropped atomic.Bool // it has left the table
@@ -72,14 +81,38 @@ func (t *counterTable) of(g *Grant) *counters {
 	if g.credential == 0 {
 		names = &t.signed
 	}
-	if t.byHolder[h] == nil && *names >= MaxCountedNames {
+	isOther := t.byHolder[h] == nil && *names >= MaxCountedNames
+	if isOther && g.credential == 0 {
+		isOther = !t.dropOneExpiredLocked(time.Now())
+	}
+	if isOther {
 		h = holder{name: OtherGrants}
 	}
 	if t.byHolder[h] == nil {
 		t.byHolder[h] = &counters{signed: g.credential == 0}
 		*names++
 	}
-	return t.byHolder[h]
+	c := t.byHolder[h]
+	c.endless = c.endless || isOther || g.Expires.IsZero()
+	if g.Expires.After(c.expires) {
+		c.expires = g.Expires
+	}
+	return c
+}
+
+// dropOneExpiredLocked frees the place of a name whose signed tokens have all expired, and reports
+// whether there was one. Otherwise those who have left would keep all places for good (R4516).
+func (t *counterTable) dropOneExpiredLocked(now time.Time) bool {
+	before := now.Add(-keepExpiredNames)
+	for h, c := range t.byHolder {
+		if c.signed && !c.endless && c.expires.Before(before) {
+			delete(t.byHolder, h)
+			c.dropped.Store(true)
+			t.signed--
+			return true
+		}
+	}
+	return false
 }
 
 // forget drops the counters of a fleet's grants. Those of the listed grants, which are not
