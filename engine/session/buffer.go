@@ -21,6 +21,8 @@ type buffer struct {
 	// written is the log position of the latest entry, which decides the order of
 	// eviction (SESSION-6). created is the log position of the first entry.
 	written, created stream.Pos
+	// millis is the time of the latest write; see Buffers.InsertAt.
+	millis int64
 
 	// prior is the highest sequence that the session had reached when it was last
 	// evicted, if Buffers.dropped, the list of evicted sessions, still remembered that

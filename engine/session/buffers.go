@@ -53,7 +53,7 @@ type Config struct {
 type Outcome struct {
 	Buffered bool // the result of Put
 	Evicted  bool // another session was evicted to make room
-	Returned bool // the entry's session had been evicted before
+	Returned bool // the entry's session had been evicted before, other than by Expire
 	Trimmed  int  // entries of any session that were dropped for Config.Bytes
 	// Conflicts is 0 unless the session already holds the entry's deduplication key with
 	// a different sequence or content. Then it is the number of such conflicting entries
@@ -78,6 +78,7 @@ type Buffers struct {
 	young        int                       // names in the young generation of the history
 	old          int                       // names that the old one began with
 	longestName  int                       // of any session so far, in bytes
+	evictedAt    int64                     // see ForgetEvicted
 	pressure     int                       // see thrashing
 	lastReturned *buffer                   // the last session that returned, while it is held
 	sparse       func(session string) bool // see ExpectSkips; may be nil
@@ -149,11 +150,15 @@ func New(cfg Config, log *stream.Log) *Buffers {
 func (b *Buffers) Put(e *stream.Entry, key Key) (buffered bool) { return b.Insert(e, key).Buffered }
 
 // Insert is Put with a full account of what happened.
-func (b *Buffers) Insert(e *stream.Entry, key Key) Outcome {
+func (b *Buffers) Insert(e *stream.Entry, key Key) Outcome { return b.InsertAt(e, key, 0) }
+
+// InsertAt is Insert for a caller that expires sessions. millis is the time of the write
+// by the caller's clock; see [Buffers.Expire].
+func (b *Buffers) InsertAt(e *stream.Entry, key Key, millis int64) Outcome {
 	sh := b.shard(e.Session)
-	o, ok := b.putHeld(sh, e, key)
+	o, ok := b.putHeld(sh, e, key, millis)
 	if !ok {
-		o = b.putNew(sh, e, key)
+		o = b.putNew(sh, e, key, millis)
 	}
 	if b.cfg.Bytes > 0 && b.bytes.Load() > b.cfg.Bytes {
 		o.Trimmed = b.trimBytes()
@@ -185,24 +190,24 @@ func (b *Buffers) shard(session string) *shard {
 }
 
 // putHeld puts e into its session, if there is one.
-func (b *Buffers) putHeld(sh *shard, e *stream.Entry, key Key) (o Outcome, ok bool) {
+func (b *Buffers) putHeld(sh *shard, e *stream.Entry, key Key, millis int64) (o Outcome, ok bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	s := sh.sessions[e.Session]
 	if s == nil {
 		return o, false
 	}
-	return b.putLocked(sh, s, e, key), true
+	return b.putLocked(sh, s, e, key, millis), true
 }
 
 // putNew creates the session that putHeld did not find, and puts e into it. It holds
 // b.evict from evicting a session until e is inserted. So no other new session can take
 // the freed place, and a concurrent Put to the evicted session takes effect after this
 // one.
-func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
+func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key, millis int64) Outcome {
 	b.evict.Lock()
 	defer b.evict.Unlock()
-	if o, ok := b.putHeld(sh, e, key); ok {
+	if o, ok := b.putHeld(sh, e, key, millis); ok {
 		return o
 	}
 	name := strings.Clone(e.Session) // do not retain the event's bytes
@@ -216,11 +221,12 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 	if b.sparse != nil && b.sparse(name) {
 		s.makeSparse(past, returned)
 	}
+	displaced := returned && !past.expired // only that is a sign of too little room
 	full := b.Sessions() >= b.cfg.Sessions
 	if full {
-		b.makeRoomLocked(returned, past.written)
+		b.makeRoomLocked(displaced, past.written)
 	}
-	if returned {
+	if displaced {
 		b.lastReturned = s
 	}
 	sh.mu.Lock()
@@ -230,19 +236,20 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 	sh.sessions[name] = s
 	sh.lists[everySession].pushBack(s)
 	b.sessions.Add(1)
-	o := b.putLocked(sh, s, e, key)
+	o := b.putLocked(sh, s, e, key, millis)
 	s.created = e.Pos()
 	b.inheritLoss(s, e, past, returned)
 	sh.noteLossLocked(s)
-	o.Evicted, o.Returned = full, returned
+	o.Evicted, o.Returned = full, displaced
 	return o
 }
 
 // putLocked appends e to the log and inserts it into s. The append comes first, because
 // it assigns the log position by which entries and sessions are ordered. The caller
 // holds sh.mu.
-func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key) (o Outcome) {
+func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key, millis int64) (o Outcome) {
 	s.written = b.log.Append(e)
+	s.millis = millis
 	before := s.size()
 	o.Buffered = s.put(e, key, b.cfg.EventsPerSession)
 	if !o.Buffered && s.conflictsWith(e, key) {

@@ -53,6 +53,11 @@
 // always evicts the session that is needed next. Config.Gradual avoids that.
 // [Buffers.Protect] names sessions that are evicted last.
 //
+// # Old sessions
+//
+// The package has no clock. A caller that gives each write a time can find the sessions
+// that have been idle for long, and evict them with [Buffers.Expire].
+//
 // # Many readers with filters
 //
 // Readers with filters share an inverted index of the buffered entries, so that each
@@ -67,7 +72,7 @@
 //
 // Locks are taken in this order, and no more than three at a time:
 //
-//	Buffers.evict -> shard.mu -> log | record.mu | what Protect calls
+//	Buffers.evict -> shard.mu -> log | record.mu | what Protect and Expire call
 //	index.mu -> shard.mu
 //
 // The alternatives are never held together. Creating or evicting a session needs

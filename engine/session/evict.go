@@ -81,7 +81,7 @@ func (b *Buffers) dropOldestLocked(list int) {
 func (b *Buffers) dropLocked(sh *shard, s *buffer) {
 	b.removeLocked(sh, s)
 	b.dropped.add(s.name, s.highest())
-	b.rememberLocked(sh, s)
+	b.rememberLocked(sh, s, false)
 }
 
 // removeLocked takes a session out of its shard and out of the totals. The caller

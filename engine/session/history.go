@@ -23,6 +23,7 @@ type history struct {
 type eviction struct {
 	written stream.Pos
 	highest stream.Sequence
+	expired bool // it was evicted for its age, not for room
 }
 
 // lookup returns what is remembered about an evicted session. If the name is unknown,
@@ -35,15 +36,16 @@ func (h *history) lookup(name string) (e eviction, known bool) {
 	if e, ok := h.old[name]; ok {
 		return e, true
 	}
-	return eviction{h.forgotten, stream.Sequence{Seq: -1}}, false
+	return eviction{written: h.forgotten, highest: stream.Sequence{Seq: -1}}, false
 }
 
 // rememberLocked adds s to the history. The caller holds evict and sh.mu.
-func (b *Buffers) rememberLocked(sh *shard, s *buffer) {
+func (b *Buffers) rememberLocked(sh *shard, s *buffer, expired bool) {
 	if sh.evicted.young == nil {
 		sh.evicted.young = make(map[string]eviction)
 	}
-	sh.evicted.young[s.name] = eviction{s.written, s.highest()}
+	sh.evicted.young[s.name] = eviction{s.written, s.highest(), expired}
+	b.evictedAt = max(b.evictedAt, s.millis)
 	sh.lost = max(sh.lost, s.written)
 	b.young++
 }

@@ -13,7 +13,7 @@ const (
 	// evictedBytes is a session in the record, or in the history.
 	evictedBytes = 128
 	// smallMapBytes is what a shard's map takes for its first name.
-	smallMapBytes = 320
+	smallMapBytes = 384
 )
 
 // OverheadBytes estimates the memory that Bytes does not count: each session's
@@ -84,6 +84,10 @@ func (b *Buffers) withOldestUnprotected(visit func(*shard, *buffer)) bool {
 func (b *Buffers) forgetEvicted(count int) {
 	b.evict.Lock()
 	defer b.evict.Unlock()
+	b.forgetEvictedLocked(count)
+}
+
+func (b *Buffers) forgetEvictedLocked(count int) {
 	b.dropped.keepLatest(count)
 	for b.young+b.old > historyFactor*count {
 		b.dropOldGenerationLocked()

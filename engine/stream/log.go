@@ -69,6 +69,21 @@ func (l *Log) Append(e *Entry) Pos {
 	return p
 }
 
+// TrimBefore drops the entries below p, as if newer ones had pushed them out. Any
+// goroutine.
+func (l *Log) TrimBefore(p Pos) {
+	const step = 256 // between steps, others can append
+	p = min(p, l.Next())
+	for l.Oldest() < p {
+		l.mu.Lock()
+		end := min(p, l.Oldest()+step)
+		for o := l.Oldest(); o < end; o++ {
+			l.trimLocked(o)
+		}
+		l.mu.Unlock()
+	}
+}
+
 // trimLocked drops the oldest entry, at o. The caller holds mu.
 func (l *Log) trimLocked(o Pos) {
 	old := l.slots[o&l.mask].Load()

@@ -64,6 +64,9 @@ func (d *State) Upkeep() (due bool) {
 	return d.totalsAreDue() || d.hub.Summaries.NeedsSave() || due
 }
 
+// MaxAge returns the history's maximum age, or 0. Only the journal's saver may call it.
+func (d *State) MaxAge() time.Duration { return d.log.MaxAge }
+
 // beginExpiries starts a pass that erases each fleet's session summaries that are older than the
 // history's maximum age, if it has one. An old session whose agent is still alive is kept, and its
 // summary is marked accordingly. beginExpiries reports whether that changed a summary, so that a
@@ -72,33 +75,65 @@ func (d *State) beginExpiries(now int64) (changed bool) {
 	if d.log.MaxAge == 0 {
 		return false
 	}
+	d.hub.ForgetEvicted(now - 2*d.log.MaxAge.Milliseconds())
 	for _, f := range d.hub.All() {
 		e := &expiry{fleet: f, before: now - d.log.MaxAge.Milliseconds(), walk: catalogWalk{fleet: f.Name}}
 		var kept bool
 		e.silent, kept = f.Summaries.Aging(e.before, now)
 		changed = changed || kept
+		e.idle = f.Buffers.Idle(e.before)
 		d.upkeep.expiries = append(d.upkeep.expiries, e)
 	}
 	return changed
 }
 
 // expiry erases a fleet's summaries that are older than the history's maximum age, unless their
-// agents are still connected or were heard from recently.
+// agents are still connected or were heard from recently. It evicts their replay buffers with
+// them, and then the buffers of that age that have no summary (R4498, R4499).
 type expiry struct {
 	fleet  *hub.Fleet
 	before int64    // in Unix milliseconds
 	silent []string // the sessions in memory that are left
 	walk   catalogWalk
+	idle   []string // the sessions with an old buffer that are left
 }
 
-func (e *expiry) isDone() bool { return len(e.silent) == 0 && e.walk.isDone() }
+func (e *expiry) isDone() bool { return len(e.silent) == 0 && e.walk.isDone() && len(e.idle) == 0 }
 
 // round does a bounded part of the work. catalog may be nil.
 func (e *expiry) round(catalog *history.Catalog, now int64) (erased bool, err error) {
+	erased, err = e.eraseSummaries(catalog, now)
+	if err == nil && len(e.silent) == 0 && e.walk.isDone() {
+		err = e.evictOrphans(catalog)
+	}
+	return erased, err
+}
+
+// evictOrphans evicts old buffers whose summaries did not expire here: they were lost for lack
+// of room, or another relay erased them from the catalog.
+func (e *expiry) evictOrphans(catalog *history.Catalog) error {
+	for reads := 0; len(e.idle) > 0 && reads < readsPerRound; e.idle = e.idle[1:] {
+		name := e.idle[0]
+		if _, cataloged := e.fleet.Summaries.Locate(name); cataloged && catalog != nil {
+			reads++
+			stored, err := (*catalog).Get(history.ItemKey{Kind: history.ItemSummary, Fleet: e.fleet.Name, Name: name})
+			if err != nil {
+				return err
+			}
+			if stored.Data != nil {
+				continue
+			}
+		}
+		e.fleet.ExpireOrphan(name, e.before)
+	}
+	return nil
+}
+
+func (e *expiry) eraseSummaries(catalog *history.Catalog, now int64) (erased bool, err error) {
 	table := e.fleet.Summaries
 	erase := func(stored history.Item) {
 		if !summary.IsKept(stored, now) {
-			table.Expire(stored.Name, e.before, now)
+			e.fleet.ExpireSession(stored.Name, e.before, now)
 			erased = true
 		}
 	}

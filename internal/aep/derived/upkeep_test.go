@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
@@ -34,7 +36,7 @@ func TestExpiryReachesEverySummaryInBoundedRounds(t *testing.T) {
 	const count = 2*readsPerRound + 1
 	set, old := summary.NewSet(), &oldCatalog{size: count}
 	set.Begin(summary.InCatalog, 1)
-	f := &hub.Fleet{Summaries: set.NewTable("", nil)}
+	f := &hub.Fleet{Summaries: set.NewTable("", nil), Buffers: session.New(session.Config{}, stream.NewLog(1, 1))}
 	f.Summaries.NoteCataloged()
 	e, catalog := &expiry{fleet: f, before: 1}, history.Catalog(old)
 	for i := range count {

@@ -34,5 +34,6 @@ func (f *Fleet) HighestSeq(name string) (seq int64) {
 		seq = summary.PositionOf(ev).Seq
 		return true
 	})
-	return max(seq, f.Summaries.HighestSeq(name))
+	// If the numbers began again after an expiry, a subscriber that resumes would skip the new events.
+	return max(seq, f.Summaries.HighestSeq(name), f.Buffers.ExpiredAt(name).Seq)
 }

@@ -177,6 +177,6 @@ func (s *Store) rebuffer(f *hub.Fleet, e *stream.Entry, key session.Key) bool {
 		return false
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
-	f.Buffers.Insert(e, key)
+	f.Buffers.InsertAt(e, key, s.storedAt(e))
 	return true
 }

@@ -26,6 +26,7 @@ type sink struct {
 	j                  *history.Journal
 	derived            *derived.State
 	scanner            aep.Scanner
+	ages               logAges // owned by the journal's saver
 }
 
 var _ history.Deriver = (*sink)(nil)

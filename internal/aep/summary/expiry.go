@@ -24,6 +24,7 @@ const (
 func (t *Table) Aging(before, now int64) (silent []string, kept bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.releaseMapsLocked()
 	seen := 0
 	for name, m := range t.byName {
 		switch {
@@ -43,6 +44,20 @@ func (t *Table) Aging(before, now int64) (silent []string, kept bool) {
 	return silent, kept
 }
 
+// releaseMapsLocked frees the room of expired summaries once none is left. A map never shrinks.
+func (t *Table) releaseMapsLocked() {
+	if !t.oversized || len(t.byName)+len(t.unsaved)+len(t.emitters)+len(t.byPerson) > 0 {
+		return
+	}
+	t.oversized = false
+	t.byName = map[string]*summary{}
+	t.unsaved = map[string]*history.Item{}
+	t.emitters = map[string]*emitter{}
+	t.byPerson = map[string]*person{}
+	t.people = nil
+	t.inMemory = nil
+}
+
 func (t *Table) isAttendedLocked(m *summary, now int64) bool {
 	return !m.hasEnded() && (m.heard(now) || t.isClaimedLocked(m))
 }
@@ -55,18 +70,29 @@ func IsKept(it history.Item, now int64) bool {
 }
 
 // Expire erases a session's summary, unless it has been written since a time, or its agent
-// has returned.
-func (t *Table) Expire(name string, before, now int64) {
+// has returned. It reports whether it did.
+func (t *Table) Expire(name string, before, now int64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m, spilled := t.byName[name], t.unsaved[name]
 	if m != nil && (m.millis >= before || t.isAttendedLocked(m, now)) {
-		return
+		return false
 	}
 	if spilled != nil && spilled.Millis >= before {
-		return
+		return false
 	}
 	t.eraseLocked(name)
+	t.oversized = true
+	return true
+}
+
+// IsUnknown reports whether a session has no claim, and no summary unless it is in the catalog.
+func (t *Table) IsUnknown(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, claimed := t.claims[name]
+	spilled := t.unsaved[name]
+	return !claimed && t.byName[name] == nil && (spilled == nil || spilled.Data == nil)
 }
 
 // Displace erases a summary to make room in the catalog on disk, and reports whether it did. It

@@ -33,6 +33,7 @@ type Table struct {
 	inMemory  *memoryIndex
 	inCatalog *CatalogIndex
 	searched  bool // a list with a filter has read the table
+	oversized bool // summaries have expired since the maps were made
 	// prefetched keeps the compiler from dropping the reads of Prefetch.
 	prefetched int64
 	// The latest write to a summary that was dropped for room.

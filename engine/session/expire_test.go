@@ -1,0 +1,62 @@
+package session
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+func insertAt(b *Buffers, session string, seq, millis int64) Outcome {
+	return b.InsertAt(newEntry(session, stream.Sequence{Seq: seq}, 10), keyOf(uint64(seq)), millis)
+}
+
+func always() bool { return true }
+
+func TestIdleIncludesSparedSessions(t *testing.T) {
+	b, _ := newBuffers(Config{EventsPerSession: 9, Sessions: 3})
+	b.Protect(func(session string) bool { return session == "spared" })
+	for i, name := range []string{"spared", "evicted", "old", "young"} {
+		insertAt(b, name, 0, int64(i))
+	}
+	if got := slices.Sorted(slices.Values(b.Idle(3))); !slices.Equal(got, []string{"old", "spared"}) {
+		t.Errorf("idle sessions: %v", got)
+	}
+}
+
+// Covers R4498.
+func TestExpiryNeverTakesANewEntry(t *testing.T) {
+	b, _ := newBuffers(Config{EventsPerSession: 9, Sessions: 9})
+	insertAt(b, "before", 0, 1)
+	insertAt(b, "before", 1, 5)
+	b.Expire("before", 5, always)
+
+	var writer sync.WaitGroup
+	insertAt(b, "during", 0, 1)
+	b.Expire("during", 5, func() bool {
+		writer.Go(func() { insertAt(b, "during", 1, 5) })
+		return true
+	})
+	writer.Wait()
+	if b.Events() != 3 || b.First("before").Seq != 0 || b.First("during").Seq != 1 {
+		t.Errorf("the buffers hold %v", b.List())
+	}
+}
+
+// Covers R4500.
+func TestExpiredSessionsAreBoundedAndDoNotCountAsReturned(t *testing.T) {
+	const sessions, count = 2, 100
+	b, _ := newBuffers(Config{EventsPerSession: 9, Sessions: sessions})
+	for i := range count {
+		insertAt(b, fmt.Sprint(i), 0, 1)
+		b.Expire(fmt.Sprint(i), 2, always)
+	}
+	if n := b.young + b.old; n > 2*historyFactor*sessions {
+		t.Errorf("%d sessions are remembered", n)
+	}
+	if o := insertAt(b, fmt.Sprint(count-1), 1, 3); o != (Outcome{Buffered: true}) {
+		t.Errorf("the return gives %+v", o)
+	}
+}
