@@ -8,3 +8,6 @@ const (
 
 // Window returns the size of an admission window, for a fleet among others or alone.
 func (s *Store) Window(shared bool) int { return s.admission.sizing.window(shared) }
+
+// AgeLog does to the in-memory log what the upkeep does once all its entries are old.
+func (s *Store) AgeLog() { s.trimLog(s.hub.Events.Next()) }

@@ -1,0 +1,29 @@
+package store_test
+
+import (
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
+)
+
+// Covers R4502.
+func TestSubscribersOutlastTheEntriesOfTheLog(t *testing.T) {
+	t.Parallel()
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, _ *historytest.Memory) {
+		live := r.CursorStream("blue", "cursor=now").Want("an empty log", "")
+		first := r.PublishAs("blue", "a0")
+		last := r.PublishAs("blue", "a1 a2")
+		live.Want("live", "a0 a1 a2")
+		r.Store.AgeLog()
+		if log := r.Config.Events; log.Next()-log.Oldest() != 1 {
+			t.Fatalf("the log holds %d entries, want 1", log.Next()-log.Oldest())
+		}
+		behind := r.CursorStream("blue", "cursor="+first).Want("behind", "a1 a2")
+		level := r.CursorStream("blue", "cursor="+last).Want("at the end", "")
+		r.PublishAs("blue", "a3")
+		for _, c := range []*aeptest.CursorClient{live, behind, level} {
+			c.Want("after the trim", "a3")
+		}
+	})
+}
