@@ -15,8 +15,11 @@ import (
 const (
 	linkVersion = 1
 	sumBytes    = 4
-	// maxBlockBytes bounds the items of one history.Part before compression.
+	// maxBlockBytes bounds the items of one block before compression.
 	maxBlockBytes = 256 << 20
+	// blockBytes is the size after which a block ends. The last part of a whole save has all
+	// totals, and memory has no room to pack or unpack those in one piece (R4480).
+	blockBytes = 1 << 20
 )
 
 var (
@@ -87,24 +90,64 @@ func damaged(format string, args ...any) error {
 	return fmt.Errorf("%w: the checkpoint: %s", history.ErrDamaged, fmt.Sprintf(format, args...))
 }
 
-// appendBlock appends the items to dst as one compressed block.
-func appendBlock(dst []byte, items []history.Item) ([]byte, error) {
-	var plain []byte
-	for _, item := range items {
-		plain = append(plain, byte(item.Kind))
-		plain = appendField(plain, item.Fleet)
-		plain = appendField(plain, item.Name)
-		if item.Data == nil {
-			plain = append(plain, 0)
-		} else {
-			plain = appendField(append(plain, 1), item.Data)
+// appendBlocks appends the items to blocks, compressed.
+func appendBlocks(blocks [][]byte, items []history.Item) ([][]byte, error) {
+	var plain, packed []byte
+	for i, item := range items {
+		plain = appendItem(plain, item)
+		if len(plain) > maxBlockBytes {
+			return nil, fmt.Errorf("an item is larger than %d bytes (fixed limit)", maxBlockBytes)
 		}
+		if len(plain) < blockBytes && i < len(items)-1 {
+			continue
+		}
+		//lint:ignore SA1019 s2 is the stored format.
+		packed = s2.Encode(packed[:cap(packed)], plain)
+		blocks = append(blocks, appendField(nil, packed))
+		plain = plain[:0]
 	}
-	if len(plain) > maxBlockBytes {
-		return nil, fmt.Errorf("a part is larger than %d bytes (fixed limit)", maxBlockBytes)
+	return blocks, nil
+}
+
+func appendItem(dst []byte, item history.Item) []byte {
+	dst = append(dst, byte(item.Kind))
+	dst = appendField(dst, item.Fleet)
+	dst = appendField(dst, item.Name)
+	if item.Data == nil {
+		return append(dst, 0)
 	}
-	//lint:ignore SA1019 s2 is the stored format.
-	return appendField(dst, s2.Encode(nil, plain)), nil
+	return appendField(append(dst, 1), item.Data)
+}
+
+// pieces is a sequence of bytes in several slices.
+type pieces [][]byte
+
+func (p pieces) size() (n int) {
+	for _, piece := range p {
+		n += len(piece)
+	}
+	return n
+}
+
+// peek returns a copy of the first n bytes, or of all if there are fewer.
+func (p pieces) peek(n int) []byte {
+	data := make([]byte, 0, n)
+	for i := 0; i < len(p) && len(data) < n; i++ {
+		data = append(data, p[i][:min(len(p[i]), n-len(data))]...)
+	}
+	return data
+}
+
+// skip drops the first n bytes, and lets go of the slices that had them.
+func (p *pieces) skip(n int) {
+	for len(*p) > 0 && len((*p)[0]) <= n {
+		n -= len((*p)[0])
+		(*p)[0] = nil
+		*p = (*p)[1:]
+	}
+	if len(*p) > 0 {
+		(*p)[0] = (*p)[0][n:]
+	}
 }
 
 func appendField[T string | []byte](dst []byte, field T) []byte {
@@ -123,12 +166,18 @@ func cutField(data []byte) (field, rest []byte) {
 // itemsByFleet has the items' data, so that an erasure cancels a fleet's in one step.
 type itemsByFleet map[string]map[history.ItemKey][]byte
 
-// decodeBlocks returns the items that are left after all blocks.
-func decodeBlocks(data []byte) ([]history.Item, error) {
+// decodeBlocks returns the items that are left after all blocks. It empties data as it goes.
+func decodeBlocks(data pieces) ([]history.Item, error) {
 	latest := itemsByFleet{}
-	for len(data) > 0 {
-		var block []byte
-		block, data = cutField(data)
+	for left := data.size(); left > 0; {
+		length, n := binary.Uvarint(data.peek(binary.MaxVarintLen64))
+		if n <= 0 || length > uint64(left-n) {
+			return nil, damaged("a block is cut short")
+		}
+		data.skip(n)
+		block := data.peek(int(length))
+		data.skip(len(block))
+		left -= n + len(block)
 		if size, err := s2.DecodedLen(block); err != nil || size > maxBlockBytes {
 			return nil, damaged("a block has a wrong length")
 		}
@@ -140,8 +189,13 @@ func decodeBlocks(data []byte) ([]history.Item, error) {
 			return nil, damaged("an item is cut short")
 		}
 	}
-	items := make([]history.Item, 0, len(latest))
+	count := 0
 	for _, ofFleet := range latest {
+		count += len(ofFleet)
+	}
+	items := make([]history.Item, 0, count)
+	for fleet, ofFleet := range latest {
+		delete(latest, fleet)
 		for key, data := range ofFleet {
 			items = append(items, history.Item{ItemKey: key, Data: data})
 		}

@@ -26,7 +26,8 @@ func byKey(items []history.Item) map[history.ItemKey][]byte {
 
 // R1620
 func FuzzChain(f *testing.F) {
-	blocks, _ := appendBlock(nil, []history.Item{item("a", []byte("one")), item("b", []byte{}), item("c", nil)})
+	some, _ := appendBlocks(nil, []history.Item{item("a", []byte("one")), item("b", []byte{}), item("c", nil)})
+	blocks := some[0]
 	sealed, _ := link{Last: true}.seal(blocks)
 	f.Add(blocks)
 	f.Add(sealed)
@@ -38,17 +39,36 @@ func FuzzChain(f *testing.F) {
 		}
 		//lint:ignore SA1019 the stored format is s2
 		for _, blocks := range [][]byte{data, appendField(nil, s2.Encode(nil, data))} {
-			items, err := decodeBlocks(blocks)
+			items, err := decodeBlocks(pieces{blocks[:len(blocks)/2], blocks[len(blocks)/2:]})
 			if err != nil {
 				if !errors.Is(err, history.ErrDamaged) {
 					t.Fatal(err)
 				}
 				continue
 			}
-			again, _ := appendBlock(nil, items)
+			again, _ := appendBlocks(nil, items)
 			if got, err := decodeBlocks(again); err != nil || !reflect.DeepEqual(byKey(got), byKey(items)) {
 				t.Fatalf("decoded %v with error %v, want %v", got, err, items)
 			}
 		}
 	})
+}
+
+// Covers R4480.
+func TestALargePartIsPackedInSmallBlocks(t *testing.T) {
+	var items []history.Item
+	for i := range 50 {
+		items = append(items, item(string(rune('a'+i)), make([]byte, blockBytes/10)))
+	}
+	blocks, err := appendBlocks(nil, items)
+	if err != nil || len(blocks) != 5 {
+		t.Fatalf("%d blocks, %v", len(blocks), err)
+	}
+	var cut pieces // so that even a block's length spans pieces
+	for rest := pieces(blocks); len(rest) > 0; rest.skip(1) {
+		cut = append(cut, rest.peek(1))
+	}
+	if got, err := decodeBlocks(cut); err != nil || !reflect.DeepEqual(byKey(got), byKey(items)) {
+		t.Errorf("%d of %d items come back, %v", len(got), len(items), err)
+	}
 }

@@ -14,8 +14,8 @@ func TestAnErasureCancelsItsFleetsEarlierItems(t *testing.T) {
 	summary := func(fleet, name string) history.Item {
 		return history.Item{ItemKey: history.ItemKey{Kind: history.ItemSummary, Fleet: fleet, Name: name}, Data: []byte{1}}
 	}
-	data, firstErr := appendBlock(nil, []history.Item{summary("blue", "old"), summary("red", "kept")})
-	data, secondErr := appendBlock(data, []history.Item{history.Erasure{Batch: 5}.Item("blue"), summary("blue", "new")})
+	data, firstErr := appendBlocks(nil, []history.Item{summary("blue", "old"), summary("red", "kept")})
+	data, secondErr := appendBlocks(data, []history.Item{history.Erasure{Batch: 5}.Item("blue"), summary("blue", "new")})
 	items, err := decodeBlocks(data)
 	var names []string
 	for _, it := range items {

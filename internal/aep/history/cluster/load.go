@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -132,8 +131,8 @@ func (s *search) consider(m message) {
 }
 
 // readChain returns the data of the chain that ends with p, which it moves back as it reads.
-func (l *Log) readChain(ctx context.Context, p *piece) ([]byte, error) {
-	pieces := [][]byte{p.data}
+func (l *Log) readChain(ctx context.Context, p *piece) (pieces, error) {
+	data := pieces{p.data}
 	for p.Previous != 0 {
 		messages, err := l.fetch(ctx, p.Previous, 1, maxFetchBytes)
 		if err != nil {
@@ -150,10 +149,10 @@ func (l *Log) readChain(ctx context.Context, p *piece) ([]byte, error) {
 			return nil, damaged("message %d was replaced", p.Previous)
 		}
 		*p = previous
-		pieces = append(pieces, p.data)
+		data = append(data, p.data)
 	}
-	slices.Reverse(pieces)
-	return bytes.Join(pieces, nil), nil
+	slices.Reverse(data)
+	return data, nil
 }
 
 // explainHole returns the error for a chain that lacks the message before p.

@@ -24,7 +24,7 @@ var errNoChain = errors.New("this node has no whole checkpoint to add changes to
 type draft struct {
 	base    chain // zero for a whole save
 	epoch   uint64
-	blocks  []byte
+	blocks  pieces
 	deleted bool
 }
 
@@ -55,13 +55,14 @@ func (l *Log) save(ctx context.Context, p history.Part) (err error) {
 		return errNoChain
 	}
 	d.deleted = d.deleted || (p.Deleted != 0 && !p.Whole)
-	if d.blocks, err = appendBlock(d.blocks, p.Items); err != nil {
+	if d.blocks, err = appendBlocks(d.blocks, p.Items); err != nil {
 		return err
 	}
-	if limit := l.maxBytes.Load() / 3; limit > 0 && int64(len(d.blocks)) > limit {
+	size := d.blocks.size()
+	if limit := l.maxBytes.Load() / 3; limit > 0 && int64(size) > limit {
 		return fmt.Errorf("compressed, it is larger than %d bytes (a third of SLUICE_HISTORY): raise the stream's size limit", limit)
 	}
-	if len(d.blocks) > maxSaveBytes {
+	if size > maxSaveBytes {
 		return fmt.Errorf("compressed, it is larger than %d bytes (fixed limit)", maxSaveBytes)
 	}
 	if !p.Last {
@@ -88,18 +89,19 @@ func (l *Log) store(ctx context.Context, d *draft, number uint64) error {
 		return errors.New("the stream's max_msg_size is too small")
 	}
 	c := d.base
+	left := d.blocks.size()
 	if c.next.Head == 0 {
-		c = chain{next: link{Writer: writerID(l.nodes.id), WholeBytes: int64(len(d.blocks))}, began: time.Now()}
+		c = chain{next: link{Writer: writerID(l.nodes.id), WholeBytes: int64(left)}, began: time.Now()}
 	} else {
-		c.changes += max(int64(len(d.blocks)), minChangeBytes)
+		c.changes += max(int64(left), minChangeBytes)
 	}
 	k := &c.next
 	k.Number, k.Deleted = number, k.Deleted || d.deleted
-	for rest := d.blocks; ; {
-		n := min(size, len(rest))
-		k.Last, k.Age = n == len(rest), time.Since(c.began)
+	for {
+		n := min(size, left)
+		k.Last, k.Age = n == left, time.Since(c.began)
 		k.SinceBytes = max(k.WholeBytes, l.turns.bytesSince(k.Head))
-		data, sum := k.seal(rest[:n])
+		data, sum := k.seal(d.blocks.peek(n))
 		ack, err := l.publish(ctx, l.newMessage(kindCheckpoint, data))
 		if err != nil {
 			return err
@@ -114,7 +116,8 @@ func (l *Log) store(ctx context.Context, d *draft, number uint64) error {
 			l.turns.finish(d.epoch, c)
 			return nil
 		}
-		rest = rest[n:]
+		d.blocks.skip(n)
+		left -= n
 		if !sleep(ctx, piecePause*time.Duration(n)/maxPieceBytes) {
 			return ctx.Err()
 		}
