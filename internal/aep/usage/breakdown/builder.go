@@ -167,7 +167,8 @@ func (b *Builder) groupOf(key groupKey) *group {
 
 // Text returns the answer in the query's format, and ends the builder's use.
 func (b *Builder) Text(completeSince time.Time, outdated string) []byte {
-	b.foldBeyondSize()
+	rowBytes := b.foldBeyondSize()
+	b.byKey, b.ids = nil, nil // the text needs their memory
 	b.groups = slices.DeleteFunc(b.groups, func(g *group) bool { return len(g.amounts) == 0 })
 	b.sortGroups()
 	a := &Answer{
@@ -183,7 +184,7 @@ func (b *Builder) Text(completeSince time.Time, outdated string) []byte {
 	a.Approximate = slices.SortedFunc(maps.Keys(b.approximate), func(x, y ApproximateDay) int {
 		return cmp.Or(cmp.Compare(x.Day, y.Day), cmp.Compare(x.Reason, y.Reason))
 	})
-	return a.write(b.query.Format, b.rows)
+	return a.write(b.query.Format, b.rows, rowBytes)
 }
 
 // sortGroups orders them by the query's columns. No name sorts after [usage.Overflow].

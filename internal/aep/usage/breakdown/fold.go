@@ -82,8 +82,8 @@ func (b *Builder) addFolded(limit int, key groupKey, currency string, amounts us
 
 // foldBeyondSize merges the groups that were added last into "other", until the remaining rows
 // fit the query's size limit. It runs after all totals are added, because a row's length depends
-// on its numbers.
-func (b *Builder) foldBeyondSize() {
+// on its numbers. It returns the size of all rows as JSON.
+func (b *Builder) foldBeyondSize() (rowBytes int) {
 	room := b.query.maxBytes
 	padded := 0
 	if b.query.Format == Table {
@@ -94,9 +94,10 @@ func (b *Builder) foldBeyondSize() {
 		if len(g.amounts) == 0 || g.key == b.restOf(g.key) {
 			continue
 		}
-		text, _ := bulkjson.Marshal(b.rowOf(g)) // its numbers are finite
-		room -= max(len(text)+len(","), padded)
+		size := b.sizeOf(g)
+		room -= max(size, padded)
 		if room >= 0 {
+			rowBytes += size
 			continue
 		}
 		for _, c := range g.amounts {
@@ -104,6 +105,18 @@ func (b *Builder) foldBeyondSize() {
 		}
 		g.amounts = nil
 	}
+	for _, g := range b.groups {
+		if len(g.amounts) > 0 && g.key == b.restOf(g.key) {
+			rowBytes += b.sizeOf(g)
+		}
+	}
+	return rowBytes
+}
+
+// sizeOf returns the bytes that a group takes in a list of JSON.
+func (b *Builder) sizeOf(g *group) int {
+	text, _ := bulkjson.Marshal(b.rowOf(g)) // its numbers are finite
+	return len(text) + len(",")
 }
 
 // widestLine estimates a line of a table, in which one long name widens all rows.

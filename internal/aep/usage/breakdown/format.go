@@ -30,26 +30,29 @@ func (f Format) ContentType() string {
 }
 
 // Text returns the answer in a format.
-func (a *Answer) Text(f Format) []byte { return a.write(f, slices.Values(a.Rows)) }
+func (a *Answer) Text(f Format) []byte { return a.write(f, slices.Values(a.Rows), 0) }
 
-// write takes rows in place of the answer's own, and may read them twice.
-func (a *Answer) write(f Format, rows iter.Seq[Row]) []byte {
+// write takes rows in place of the answer's own, and may read them twice. rowBytes is their
+// size as JSON, or 0. With it, the text gets its room at once: a buffer that doubles would need up
+// to three times as much memory as the largest report (R4480).
+func (a *Answer) write(f Format, rows iter.Seq[Row], rowBytes int) []byte {
 	switch f {
 	case CSV:
-		return a.csv(rows)
+		return a.csv(rows, rowBytes)
 	case Table:
 		return a.table(rows)
 	}
-	return a.json(rows)
+	return a.json(rows, rowBytes)
 }
 
-func (a *Answer) json(rows iter.Seq[Row]) []byte {
+func (a *Answer) json(rows iter.Seq[Row], rowBytes int) []byte {
 	const opening = `"rows":[` // no string can contain this, because its quotes are escaped
 	frame := *a
 	frame.Rows = []Row{}
 	text, _ := json.Marshal(frame) // its numbers are finite
 	before, after, _ := bytes.Cut(text, []byte(opening))
 	var out bytes.Buffer
+	out.Grow(len(text) + rowBytes + len("\n"))
 	out.Write(before)
 	out.WriteString(opening)
 	separator := ""

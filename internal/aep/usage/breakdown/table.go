@@ -19,9 +19,7 @@ type line struct {
 }
 
 func (a *Answer) table(rows iter.Seq[Row]) []byte {
-	out := align(a.lines(rows), len(a.By))
-	out.WriteString("\n" + strings.Join(a.Notes(), "\n") + "\n")
-	return out.Bytes()
+	return align(a.lines(rows), len(a.By), "\n"+strings.Join(a.Notes(), "\n")+"\n")
 }
 
 // lines returns the head, the rows and the total.
@@ -84,18 +82,27 @@ func remarkOn(row Row, isApproximate bool) (remark string) {
 }
 
 // align writes lines that have equally many cells. So many columns are names, and the others
-// align right.
-func align(lines iter.Seq[line], names int) *bytes.Buffer {
+// align right. notes follow the lines.
+func align(lines iter.Seq[line], names int, notes string) []byte {
 	var widths []int
+	count, size := 0, len(notes)
 	for l := range lines {
+		count++
+		size += len(l.remark)
 		if widths == nil {
 			widths = make([]int, len(l.cells))
 		}
 		for i, text := range l.cells {
-			widths[i] = max(widths[i], uniseg.StringWidth(text))
+			width := uniseg.StringWidth(text)
+			widths[i] = max(widths[i], width)
+			size += max(len(text)-width, 0)
 		}
 	}
-	out := new(bytes.Buffer)
+	for _, width := range widths {
+		size += count * (width + len("  "))
+	}
+	var out bytes.Buffer
+	out.Grow(size)
 	for l := range lines {
 		for i, text := range l.cells {
 			padding := strings.Repeat(" ", widths[i]-uniseg.StringWidth(text))
@@ -107,7 +114,8 @@ func align(lines iter.Seq[line], names int) *bytes.Buffer {
 		}
 		out.WriteString(strings.Join(l.cells, "  ") + l.remark + "\n")
 	}
-	return out
+	out.WriteString(notes)
+	return out.Bytes()
 }
 
 func costText(s Sum, currency string) string {
