@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/derived"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
@@ -44,6 +45,7 @@ func (r *running) restore(ctx context.Context) error {
 	}
 	r.history.Store(h)
 	began := time.Now()
+	derived.WarnOfStoredTotals(ctx, r.Hub(), h.log)
 	if err := h.journal.Start(ctx, sink); err != nil {
 		return fmt.Errorf("read the history back: %w", err)
 	}

@@ -78,7 +78,7 @@ func (v *bucketView) note(it history.Item) {
 // erasure. The items of a new fleet of the same name have a prefix that identifies the erasure,
 // which take strips from their names.
 func (v *bucketView) take(known history.Erasures) usage.Pulled {
-	pulled := usage.Pulled{Whole: v.whole}
+	pulled := usage.Pulled{Whole: v.whole, Items: make([]history.Item, 0, len(v.unmerged))}
 	for key, data := range v.unmerged {
 		if name, isCurrent := strings.CutPrefix(key.Name, prefixAfter(known[key.Fleet])); isCurrent {
 			key.Name = name

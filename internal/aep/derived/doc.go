@@ -210,6 +210,7 @@
 //   - loss.go: the one way in which missing events are reported, and what each cause affects.
 //   - checkpoint.go: the items to save, and loading them.
 //   - totals.go: when totals are loaded, taken from another relay, or counted again (recount.go).
+//   - size.go: the warning that stored totals exceed the memory limit.
 //   - bucket.go: when a cluster's node reads and writes the totals that outlast its stream.
 //   - erasure.go: dropping erased fleets. bucketview.go: keeping them out of the bucket.
 //   - catalog.go, catalogquery.go: summaries for which memory has no room.

@@ -43,16 +43,16 @@ func (d *State) concernsErased(l Loss) bool {
 // openErasures applies the erasures of fleets that are known at the start of a recovery, and
 // removes the erased fleets' items from start.Items.
 //
-// It returns the fleets that are incomplete as a result. That happens if the checkpoint was
-// saved after an erasure by a relay that did not know of it: the removed summaries may then
-// include events of the new fleet of that name.
-func (d *State) openErasures(start *history.Start) (incomplete map[string]bool) {
+// It returns the erasures that the checkpoint lacks, and the fleets that are incomplete as a
+// result. That happens if the checkpoint was saved after an erasure by a relay that did not know
+// of it: the removed summaries may then include events of the new fleet of that name.
+func (d *State) openErasures(start *history.Start) (unknown history.Erasures, incomplete map[string]bool) {
 	d.journal.AddErasures(d.view.erasures)
 	d.ApplyErasures(func(*hub.Fleet) {}) // the reset has ended all peers
 	if len(d.erased) == 0 {
-		return nil
+		return nil, nil
 	}
-	unknown := d.erased.After(history.ErasuresIn(start.Items...))
+	unknown = d.erased.After(history.ErasuresIn(start.Items...))
 	if start.Mark != nil { // without a mark, salvaged state is that of the mark that was tried last
 		d.outdated = map[string]bool{}
 		for name, e := range d.erased {
@@ -60,6 +60,9 @@ func (d *State) openErasures(start *history.Start) (incomplete map[string]bool) 
 				d.outdated[name] = true
 			}
 		}
+	}
+	if len(unknown) == 0 { // saves the copy below
+		return nil, nil
 	}
 	incomplete = map[string]bool{}
 	start.Items = slices.DeleteFunc(slices.Clone(start.Items), func(it history.Item) bool {
@@ -69,7 +72,7 @@ func (d *State) openErasures(start *history.Start) (incomplete map[string]bool) 
 		}
 		return isUnknown
 	})
-	return incomplete
+	return unknown, incomplete
 }
 
 // HasSummaryUpTo reports whether a fleet has a summary that was last written up to a time in

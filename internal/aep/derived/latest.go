@@ -20,16 +20,14 @@ const (
 	catalogPage = 256
 )
 
-// latestCataloged returns the summaries of all fleets that may have a row or a buffer.
-func (d *State) latestCataloged(catalog history.Catalog) (all []history.Item, _ error) {
-	for _, f := range d.hub.All() {
-		for class := range uint8(history.Classes) {
-			items, err := d.latestOfClass(catalog, f, class)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, items...)
+// latestOfFleet returns a fleet's summaries that may have a row or a buffer.
+func (d *State) latestOfFleet(catalog history.Catalog, f *hub.Fleet) (all []history.Item, _ error) {
+	for class := range uint8(history.Classes) {
+		items, err := d.latestOfClass(catalog, f, class)
+		if err != nil {
+			return nil, err
 		}
+		all = append(all, items...)
 	}
 	return all, nil
 }

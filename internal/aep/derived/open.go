@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
@@ -23,8 +25,11 @@ func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage
 	d.bucketMu.Lock()
 	defer d.bucketMu.Unlock()
 	bucket := d.readWholeBucket(ctx, start.Bucket)
-	incomplete := d.openErasures(&start)
-	lacksTotals := d.openTotals(ctx, start, bucket) // before begin, which replaces d.log
+	unknown, incomplete := d.openErasures(&start)
+	lacksTotals, err := d.openTotals(ctx, start, bucket, unknown) // before begin, which replaces d.log
+	if err != nil {
+		return nil, err
+	}
 	d.begin(start)
 	if start.Salvage != nil {
 		d.loadSalvage(start.Salvage)
@@ -48,7 +53,7 @@ func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage
 	if start.Catalog == nil {
 		return nil, nil
 	}
-	return d.loadCataloged(ctx, start)
+	return d.loadCataloged(start)
 }
 
 // begin resets the state that belongs to the previous recovery.
@@ -78,26 +83,62 @@ func (d *State) begin(start history.Start) {
 // loadCataloged loads session summaries from the catalog on disk. It loads only those whose
 // sessions may appear in the list of sessions or have a replay buffer, so that a large catalog does
 // not slow the start (R1604).
-func (d *State) loadCataloged(ctx context.Context, start history.Start) (*history.Salvage, error) {
-	summaries, err := d.latestCataloged(start.Catalog)
-	if err != nil {
-		return nil, err
-	}
-	// Another relay may have saved since start.Items was read. The totals must not be older
-	// than these summaries (USAGE-1), so they are read again after them.
-	items, err := start.Catalog.Load(ctx)
-	if err != nil {
-		return nil, err
-	}
-	d.loadTotals(items, start.Log.Last)
-	if err := d.loadSummaries(summaries); err != nil {
-		// The saved summaries could not all be loaded. But the history continues from where the
-		// checkpoint ends, so the intact ones are still valid, and may be all that is left of
-		// events that retention has removed. Keep them for the replay of the whole history, during
-		// which each skips the events that it already includes.
-		return &history.Salvage{State: start.Mark.State, Items: summaries}, asDamage(err)
+//
+// It takes one fleet at a time, because the catalog may hold far more than fits into memory.
+func (d *State) loadCataloged(start history.Start) (*history.Salvage, error) {
+	for _, f := range d.hub.All() {
+		summaries, err := d.latestOfFleet(start.Catalog, f)
+		if err != nil {
+			return nil, err
+		}
+		ahead := sessionsAfter(summaries, start.Mark.Placed)
+		if err := loadOldestFirst(f, summaries); err != nil {
+			return d.salvage(start, err)
+		}
+		if err := d.reloadTotals(start, f, ahead); err != nil {
+			return nil, err
+		}
 	}
 	return nil, nil
+}
+
+// sessionsAfter returns the names of the summaries that have events after a place.
+func sessionsAfter(summaries []history.Item, place history.Cursor) (names []string) {
+	for _, it := range summaries {
+		if summary.PlaceOf(it.At).Compare(summary.PlaceOf(place)) > 0 {
+			names = append(names, it.Name)
+		}
+	}
+	return names
+}
+
+// loadOldestFirst loads a fleet's summaries from the catalog, and clears them. It decodes a few at
+// a time, so that the table evicts what it has no room for as it goes.
+func loadOldestFirst(f *hub.Fleet, summaries []history.Item) error {
+	slices.SortFunc(summaries, func(a, b history.Item) int { return summary.PlaceOf(a.At).Compare(summary.PlaceOf(b.At)) })
+	for some := range slices.Chunk(summaries, catalogPage) {
+		if err := f.Summaries.LoadAll(some); err != nil {
+			return err
+		}
+		clear(some)
+	}
+	return nil
+}
+
+// salvage ends a start that has found a damaged summary in the catalog. The history continues from
+// where the checkpoint ends, so the intact summaries are still valid, and may be all that is left
+// of events that retention has removed. They are kept for the replay of the whole history, during
+// which each skips the events that it already includes.
+func (d *State) salvage(start history.Start, damage error) (*history.Salvage, error) {
+	kept := &history.Salvage{State: start.Mark.State}
+	for _, f := range d.hub.All() {
+		summaries, err := d.latestOfFleet(start.Catalog, f)
+		if err != nil {
+			return nil, err
+		}
+		kept.Items = append(kept.Items, summaries...)
+	}
+	return kept, asDamage(damage)
 }
 
 // loadSalvage fills the empty hub with the intact summaries of a checkpoint that is replaced.

@@ -50,6 +50,29 @@ type countingFile struct {
 	afterPart atomic.Pointer[func()]
 	// afterMeasuring runs once, when the size of the summaries has next been read.
 	afterMeasuring atomic.Pointer[func()]
+	// usageRead counts the items of usage that are read.
+	usageRead atomic.Int64
+	// afterAllUsage, if set, runs after each AllUsage, and gives its result.
+	afterAllUsage func() error
+}
+
+func (l *countingFile) AllUsage(visit func(history.Item)) error {
+	err := l.Log.AllUsage(l.counted(visit))
+	if l.afterAllUsage != nil {
+		return l.afterAllUsage()
+	}
+	return err
+}
+
+func (l *countingFile) Usage(fleet, from, before string, visit func(history.Item)) error {
+	return l.Log.Usage(fleet, from, before, l.counted(visit))
+}
+
+func (l *countingFile) counted(visit func(history.Item)) func(history.Item) {
+	return func(it history.Item) {
+		l.usageRead.Add(1)
+		visit(it)
+	}
 }
 
 func (l *countingFile) Save(ctx context.Context, p history.Part) error {
@@ -102,6 +125,8 @@ type rig struct {
 	hub     *hub.Hub
 	node    *store.Store
 	journal *history.Journal
+	// afterAllUsage is that of each start's file.
+	afterAllUsage func() error
 }
 
 func withFile(t *testing.T, cfg historystore.Config, test func(*testing.T, *rig)) {
@@ -140,7 +165,7 @@ func (r *rig) start(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = log.Close() })
 	r.t = t
-	r.file = &countingFile{Log: log}
+	r.file = &countingFile{Log: log, afterAllUsage: r.afterAllUsage}
 	r.hub = newHub()
 	r.hub.Summaries.FitMemory(r.plan)
 	r.node = store.New(r.hub, "boot", store.Hooks{OnBoot: func(string) {}}) // it has no peers to end

@@ -2,6 +2,7 @@ package derived
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -13,8 +14,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
-// This file keeps the totals of usage in step with the history (R2304 to R2306). Apart from Lose
-// and the bucket*.go files, nothing else in this package calls package usage.
+// This file keeps the totals of usage in step with the history (R2304 to R2306). Apart from Lose,
+// size.go and the bucket*.go files, nothing else in this package calls package usage.
 
 // SettleUsage implements history.ItemSource.
 func (d *State) SettleUsage() {
@@ -33,12 +34,12 @@ func (d *State) FleetUsageItems(fleet string) []history.Item { return d.hub.Usag
 
 // openTotals loads the totals of usage from the checkpoint and the cluster's key-value bucket, even
 // if the rest of the checkpoint is unusable. It reports whether they lack usage that the history
-// may still have, and so must be counted again.
+// may still have, and so must be counted again. It skips the catalog's items of the erased fleets.
 //
 // Totals that are already in memory are kept if the history is the same as before, because
 // retention may have removed their events. To tell that, openTotals needs d.log and d.place
 // from the previous recovery, so call it before they are reset.
-func (d *State) openTotals(ctx context.Context, start history.Start, bucket history.Bucket) (lacking bool) {
+func (d *State) openTotals(ctx context.Context, start history.Start, bucket history.Bucket, erased history.Erasures) (lacking bool, _ error) {
 	totals, read := d.hub.Usage, d.place.Batch
 	totals.UseBucket(start.Bucket != nil)
 	totals.Advance(read)
@@ -46,19 +47,68 @@ func (d *State) openTotals(ctx context.Context, start history.Start, bucket hist
 	if isOtherLog {
 		totals.ChangeLog()
 	}
-	loaded := d.loadTotals(start.Items, start.Log.Last)
+	d.warnOfChain(start)
+	in, err := d.collectTotals(start, erased)
+	if err != nil {
+		return false, err
+	}
+	for fleet := range in.Fleets() {
+		if fleet != "" {
+			d.hub.StoredFleet(fleet) // so that reports find it
+		}
+	}
+	loaded := totals.Load(in, start.Log.Last)
 	if loaded.Damaged > 0 {
 		d.hub.Log.Warn("some totals of usage are damaged; counting them again from the history", "items", loaded.Damaged)
 	}
 	shared := d.openBucket(ctx, bucket, start.Log, isOtherLog && read > 0)
 	totals.Begin(d.startOfLog)
-	return totals.AreKept() && (loaded.NeedsRecount() || shared.NeedsRecount())
+	return totals.AreKept() && (loaded.NeedsRecount() || shared.NeedsRecount()), nil
 }
 
-// loadTotals adds the totals among items. last is the history's last batch.
-func (d *State) loadTotals(items []history.Item, last uint64) usage.Loaded {
-	d.addFleetsOf(items)
-	return d.hub.Usage.Load(items, last)
+// collectTotals reads the checkpoint's totals. If it cannot read them all, it fails, unless the
+// journal has nothing better to try: the checkpoint is given up for damage, or will not be written.
+func (d *State) collectTotals(start history.Start, erased history.Erasures) (*usage.Incoming, error) {
+	in := d.hub.Usage.Collect(start.Items...)
+	if start.Usage == nil {
+		return in, nil
+	}
+	err := start.Usage(func(it history.Item) {
+		if _, isErased := erased[it.Fleet]; !isErased {
+			in.Add(it)
+		}
+	})
+	isReplaced := start.Mark == nil && errors.Is(err, history.ErrDamaged)
+	if isReplaced || !start.Saves {
+		return in, nil
+	}
+	return in, err
+}
+
+// reloadTotals follows the loading of a fleet's summaries at a start. ahead names those with events
+// after the mark. Another relay may have saved them since the totals were read, so the days that
+// those events can have changed are read again (DERIVED-2).
+func (d *State) reloadTotals(start history.Start, f *hub.Fleet, ahead []string) error {
+	if len(ahead) == 0 {
+		return nil
+	}
+	since := start.Mark.Placed.Time
+	if slices.ContainsFunc(ahead, func(session string) bool { return d.mayHaveOTelSession(f, session) }) {
+		since = 0 // see catchUpTotals
+	}
+	in, err := d.collectSince(start.Catalog, f, since)
+	if err == nil {
+		d.hub.Usage.Load(in, start.Log.Last)
+	}
+	return err
+}
+
+// collectSince reads a fleet's saved totals from the catalog: all receipts (records of what was
+// counted of each session), and the days since a time in Unix milliseconds.
+func (d *State) collectSince(catalog history.Catalog, f *hub.Fleet, since int64) (*usage.Incoming, error) {
+	in := d.hub.Usage.Collect()
+	first, before := usage.NamesSince(since)
+	return in, catalog.Usage(f.Name, first, before, in.Add)
 }
 
 // addFleetsOf makes sure that reports find the fleets that have totals among items.
@@ -187,16 +237,13 @@ func (d *State) mayHaveOTelSession(f *hub.Fleet, session string) bool {
 	})
 }
 
-// adoptTotals merges a fleet's saved totals from the catalog into memory: all receipts (records
-// of what was counted of each session), and the days since a time in Unix milliseconds.
+// adoptTotals merges what collectSince reads into memory.
 func (d *State) adoptTotals(catalog history.Catalog, f *hub.Fleet, since int64) error {
-	first, before := usage.NamesSince(since)
-	items, err := catalog.Usage(f.Name, first, before)
-	if err != nil {
-		return err
+	in, err := d.collectSince(catalog, f, since)
+	if err == nil {
+		d.hub.Usage.Adopt(in)
 	}
-	d.hub.Usage.Adopt(items)
-	return nil
+	return err
 }
 
 // beginTotals says when the history begins, in case it was empty at the start.

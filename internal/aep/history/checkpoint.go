@@ -105,9 +105,22 @@ type Checkpoints interface {
 	Save(ctx context.Context, p Part) error
 }
 
-// Catalog is a checkpoint store whose summaries and index segments are read on demand, so Load
-// leaves them out. It changes items in place, so each part of a save is visible at once. Its
-// Log does not trim a batch that the checkpoint does not cover yet, but asks for a save first.
+// UsageSize says about how large the stored totals of usage are.
+type UsageSize struct {
+	Days                   int64 // of all fleets
+	DayBytes, ReceiptBytes int64
+}
+
+// UsageSizer is a Log that can measure its totals of usage without loading them.
+type UsageSizer interface {
+	// UsageSize may leave out the items whose names sort before from.
+	UsageSize(ctx context.Context, from string) (UsageSize, error)
+}
+
+// Catalog is a checkpoint store whose summaries, index segments and items of usage are read on
+// demand, so Load leaves them out. It changes items in place, so each part of a save is visible at
+// once. Its Log does not trim a batch that the checkpoint does not cover yet, but asks for a save
+// first.
 type Catalog interface {
 	Checkpoints
 	// Clear removes all items but those of usage, and begins a checkpoint with a new ID.
@@ -119,8 +132,11 @@ type Catalog interface {
 	SaveWait() time.Duration
 	// Get returns an item, whose Data is nil if there is none.
 	Get(key ItemKey) (Item, error)
-	// Usage returns a fleet's items of usage with from <= Name < before, all as of one save.
-	Usage(fleet, from, before string) ([]Item, error)
+	// AllUsage visits all items of usage in any order, all as of one save. With ErrDamaged, it
+	// has visited those that it can read. visit must not call the Catalog.
+	AllUsage(visit func(Item)) error
+	// Usage is AllUsage for a fleet's items with from <= Name < before.
+	Usage(fleet, from, before string, visit func(Item)) error
 	// Summaries returns up to limit of a fleet's summaries in a class that were last
 	// written before a place, the newest first.
 	Summaries(fleet string, class uint8, before Cursor, limit int) ([]Item, error)

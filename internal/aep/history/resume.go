@@ -42,13 +42,25 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 	s.retry = false
 	start.Saves = true
 	start.Catalog = f.log.catalog
+	if start.Catalog != nil {
+		start.Usage = start.Catalog.AllUsage
+	}
 	var err error
 	start.Items, err = store.Load(f.ctx)
 	if err == nil {
 		start.Salvage, err = f.resume(start)
 	}
 	unusable := errors.Is(err, ErrNoCheckpoint) || errors.Is(err, ErrDamaged) || errors.Is(err, errNotContinued)
-	if err != nil && !unusable && (f.loadFailures < maxLoadFailures || f.ctx.Err() != nil) {
+	if unusable || (err != nil && start.Catalog == nil && !f.mayLoadAgain()) {
+		s.checkpointID, s.number = rand.Uint64(), 0
+		s.retry, f.unusable = true, err
+		if start.Catalog != nil && !f.clear(start.Catalog) {
+			f.loadFailures = 0
+			return f.beginWithoutSaves(start)
+		}
+		err = f.beginWithOldest(start)
+	}
+	if err != nil && f.mayLoadAgain() {
 		f.loadFailures++
 		return fmt.Errorf("load the checkpoint: %w", err)
 	}
@@ -57,16 +69,18 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 		s.store = store
 		return nil
 	}
-
-	s.checkpointID, s.number = rand.Uint64(), 0
-	s.retry, f.unusable = true, err
 	// A catalog that is only out of reach stays as it is. It may be the only copy, and the
 	// next start may reach it.
-	if start.Catalog == nil || (unusable && f.clear(start.Catalog)) {
-		s.store = store
-		return f.beginWithOldest(start)
-	}
-	return f.beginWithOldest(Start{Log: state, Items: start.Items, Bucket: start.Bucket})
+	f.unusable = err
+	return f.beginWithoutSaves(start)
+}
+
+// mayLoadAgain reports whether a checkpoint that is out of reach gets another try.
+func (f *follower) mayLoadAgain() bool { return f.loadFailures < maxLoadFailures || f.ctx.Err() != nil }
+
+// beginWithoutSaves starts a recovery of the whole log that leaves the checkpoint as it is.
+func (f *follower) beginWithoutSaves(start Start) error {
+	return f.beginWithOldest(Start{Log: start.Log, Items: start.Items, Usage: start.Usage, Bucket: start.Bucket})
 }
 
 // clear makes room for a new checkpoint, and reports whether it could.

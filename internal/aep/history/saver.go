@@ -35,8 +35,9 @@ type Deriver interface {
 	// Open follows Reset, whether or not there are checkpoints. The sink is then given the
 	// batches after start.Mark, or all. An item may already reflect some of them.
 	//
-	// Only a start with a mark can fail. Another Reset follows then, and if the checkpoint
-	// is replaced, the next Open gets back what this one could salvage from it, or nil.
+	// A start without a mark fails only if it would save over totals that are out of reach.
+	// Another Reset follows a failure, and if the checkpoint is replaced, the next Open gets
+	// back what this one could salvage from it, or nil.
 	Open(ctx context.Context, start Start) (*Salvage, error)
 	// SyncBucket takes from a bucket what other nodes know better, and writes what it lacks.
 	// Unless urgent, it may leave that to another node. The bucket is nil while a BucketLog

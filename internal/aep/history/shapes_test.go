@@ -98,11 +98,12 @@ func (l fileShape) Get(key history.ItemKey) (history.Item, error) {
 	return l.items[key], nil
 }
 
-func (fileShape) SaveFailed()                                  {}
-func (fileShape) SaveWait() time.Duration                      { return 0 }
-func (fileShape) Usage(_, _, _ string) ([]history.Item, error) { return nil, nil }
-func (fileShape) HasSummary(_, _, _ string) (bool, error)      { return false, nil }
-func (fileShape) SummaryBytes() (map[string]int64, error)      { return nil, nil }
+func (fileShape) SaveFailed()                                      {}
+func (fileShape) SaveWait() time.Duration                          { return 0 }
+func (fileShape) AllUsage(func(history.Item)) error                { return nil }
+func (fileShape) Usage(_, _, _ string, _ func(history.Item)) error { return nil }
+func (fileShape) HasSummary(_, _, _ string) (bool, error)          { return false, nil }
+func (fileShape) SummaryBytes() (map[string]int64, error)          { return nil, nil }
 
 func (fileShape) Summaries(string, uint8, history.Cursor, int) ([]history.Item, error) {
 	return nil, nil

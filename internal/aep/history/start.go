@@ -4,8 +4,10 @@ package history
 type Start struct {
 	Log State
 	// Items is what the checkpoint has, even if it is of no use, because the items of
-	// usage outlast it. It lacks the summaries that a catalog has.
+	// usage outlast it. It lacks the summaries and the items of usage that a catalog has.
 	Items []Item
+	// Usage is [Catalog.AllUsage], or nil unless the log has a catalog.
+	Usage func(visit func(Item)) error
 	// Bucket is nil unless the log has one.
 	Bucket Bucket
 	// Saves says that there will be checkpoints. If not, the fields below are nil.

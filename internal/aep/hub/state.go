@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // fleetBytes estimates a fleet that holds nothing. Most of it is its buffers' shards.
@@ -62,8 +64,11 @@ func (h *Hub) trimSummaries() (fleets []*Fleet, excess []int64) {
 // reserve, or than the reserve divided by the number of fleets.
 func (h *Hub) holdLargest(fleets []*Fleet, summaries []int64) {
 	totals := make([]int64, len(fleets))
+	var uncharged int64
 	for i, f := range fleets {
-		totals[i] = f.Usage.Bytes()
+		m := f.Usage.Memory()
+		totals[i] = m.Charged
+		uncharged += m.Heap - m.Charged
 		summaries[i] += f.sparedBytes
 	}
 	count := int64(len(fleets))
@@ -71,11 +76,12 @@ func (h *Hub) holdLargest(fleets []*Fleet, summaries []int64) {
 	// Count the fleets' fixed overhead as at most half of room, the memory allowed for state
 	// that cannot be dropped. Refusing events does not reduce the number of fleets, so that
 	// overhead alone must not block them all.
-	h.stateBytes = min(count*fleetBytes, room/2) + sumOf(totals) + sumOf(summaries)
-	reserve := h.Memory.Budget / 4
+	charged := min(count*fleetBytes, room/2) + sumOf(totals) + sumOf(summaries)
+	h.stateBytes = charged + uncharged // the buffers give way to all of it (R4481)
+	reserve := h.Memory.Reserve()
 	var most int64
-	if h.stateBytes > room {
-		most = max(room+reserve-h.stateBytes, reserve/count)
+	if charged > room {
+		most = max(room+reserve-charged, reserve/count)
 	}
 
 	now := time.Now()
@@ -99,4 +105,15 @@ func (h *Hub) holdLargest(fleets []*Fleet, summaries []int64) {
 				"fleet", f.Name, "totals_bytes", totals[i], "summary_bytes", summaries[i], "all_bytes", h.stateBytes)
 		}
 	}
+}
+
+// WarnOfTotals warns if totals that are about to be loaded exceed all that the memory limit allows
+// for state. charged is an estimate of what R3022 charges for them.
+func (h *Hub) WarnOfTotals(charged int64) {
+	if charged <= h.Memory.State()+h.Memory.Reserve() {
+		return
+	}
+	needed := memory.LimitForState(charged + charged/8) // with room for the fleets and for today
+	h.Log.Warn("the stored totals of usage exceed their part of the memory limit, loading them anyway; raise that limit",
+		"to", units.FormatSize(needed), "or", totalsRemedy, "limit", units.FormatSize(h.Memory.Limit), "totals_bytes", charged)
 }

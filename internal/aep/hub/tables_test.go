@@ -204,14 +204,14 @@ func TestTheFleetWithMostTotalsWaitsUntilTheyExpire(t *testing.T) {
 	modest, large := fleets[0], fleets[1]
 	spend(modest, 10)
 	spend(large, 12_000)
-	before := large.Usage.Bytes()
+	before := large.Usage.Memory().Charged
 	fitNow(h)
 	used := eventWith(t, "s", aep.TypeUsage, `,"data":{"gen_ai.usage.input_tokens":1}`)
 	wantHeld(t, large, used, true)
 	wantHeld(t, modest, used, false)
 	wantHeld(t, large, eventWith(t, "s", "attention.requested", `,"data":{"kind":"input","prompt":"?"}`), false)
-	if large.Usage.Bytes() < before-8<<10 || !strings.Contains(log.String(), "fleet="+large.Name) {
-		t.Errorf("%d of %d bytes are left, with the log:\n%s", large.Usage.Bytes(), before, log)
+	if large.Usage.Memory().Charged < before-8<<10 || !strings.Contains(log.String(), "fleet="+large.Name) {
+		t.Errorf("%d of %d bytes are left, with the log:\n%s", large.Usage.Memory().Charged, before, log)
 	}
 	if got := h.Memory.BuffersBeside(h.stateBytes); got != h.Memory.Buffers/8 {
 		t.Errorf("the buffers still have %d bytes", got)

@@ -2,6 +2,7 @@ package usage
 
 import (
 	"errors"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -135,7 +136,7 @@ func (s *NodeTotals) hasSavedPagesLocked() (has bool) {
 
 // Pulled is the result of a Bucket's Read.
 type Pulled struct {
-	Items []history.Item
+	Items []history.Item // each key once; transferred, and emptied as they are merged
 	Whole bool
 }
 
@@ -147,7 +148,7 @@ func (s *NodeTotals) LoadBucket(p Pulled, boot string, last uint64) (loaded Load
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.keepsPages = s.keepsPages || s.hasSavedPagesLocked() // until a Push has succeeded
-	for _, it := range s.beginPullLocked(p) {
+	for it := range s.beginPullLocked(p) {
 		key, lacksEvents := s.pullLocked(it, math.MaxUint64)
 		if lacksEvents {
 			loaded.Behind = true
@@ -158,6 +159,9 @@ func (s *NodeTotals) LoadBucket(p Pulled, boot string, last uint64) (loaded Load
 		s.continueFromLocked(&x.extent, last)
 	}
 	s.compareExtentsLocked(boot)
+	for _, b := range s.byFleet {
+		b.settle()
+	}
 	return loaded
 }
 
@@ -167,7 +171,7 @@ func (s *NodeTotals) Pull(p Pulled, read Progress, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.through = max(s.through, read.Batch)
-	for _, it := range s.beginPullLocked(p) {
+	for it := range s.beginPullLocked(p) {
 		// Two copies of a day's totals can be compared only if they have read equally far in the
 		// history. If the bucket's copy is ahead, leave it for a later Pull, by which this node
 		// will have caught up. Do not wait for a copy older than lagMillis: it comes from a history
@@ -186,9 +190,9 @@ func (s *NodeTotals) Pull(p Pulled, read Progress, now time.Time) {
 	s.eachFleetLocked(func(_ string, b *FleetTotals) { b.recent.expire(now.UnixMilli()) })
 }
 
-// beginPullLocked returns the items to merge: the new ones, and those that were postponed.
-func (s *NodeTotals) beginPullLocked(p Pulled) map[history.ItemKey]pulledItem {
-	items := map[history.ItemKey]pulledItem{}
+// beginPullLocked returns the items to merge: the new ones, and those that were postponed. It
+// decodes one at a time and drops its bytes, so that memory never has the whole bucket twice.
+func (s *NodeTotals) beginPullLocked(p Pulled) iter.Seq[pulledItem] {
 	if p.Whole {
 		s.sharing = sharing{knowsMore: true}
 		s.eachFleetLocked(func(_ string, b *FleetTotals) {
@@ -198,17 +202,23 @@ func (s *NodeTotals) beginPullLocked(p Pulled) map[history.ItemKey]pulledItem {
 			}
 		})
 	}
-	maps.Copy(items, s.sharing.postponed)
-	for _, it := range p.Items {
-		items[it.ItemKey] = decodePulled(it)
-	}
+	postponed := s.sharing.postponed
 	s.sharing.postponed = map[history.ItemKey]pulledItem{}
 	s.sharing.othersAct = len(p.Items) > 0
 	s.sharing.unfinished++
 	if len(p.Items) == 0 || slices.ContainsFunc(p.Items, func(it history.Item) bool { return it.ItemKey == sharedExtentKey }) {
 		s.sharing.unfinished = 0
 	}
-	return items
+	return func(yield func(pulledItem) bool) {
+		for i, it := range p.Items {
+			p.Items[i].Data = nil
+			delete(postponed, it.ItemKey)
+			if !yield(decodePulled(it)) {
+				return
+			}
+		}
+		maps.Values(postponed)(yield)
+	}
 }
 
 // pulledItem is an item of the bucket.
@@ -279,6 +289,10 @@ func (b *FleetTotals) pullDayLocked(date Day, it pulledItem, readUpTo uint64) (k
 	theirs := it.day
 	if theirs == nil {
 		return true, b.days[date] == nil
+	}
+	theirs.outline = b.internLocked(date, -1, theirs.outline) // the checkpoint has it too
+	for number, data := range theirs.pages {
+		theirs.pages[number] = b.internLocked(date, number, data)
 	}
 	stored := theirs.dayMeta
 	b.inBucket[date] = stored

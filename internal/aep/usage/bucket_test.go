@@ -52,7 +52,7 @@ func (r *clusterRig) start(days int, trimmed uint64, checkpoint itemStore) *node
 	n := &node{NodeTotals: NewNodeTotals(days, noon), r: r, read: trimmed}
 	n.UseBucket(true)
 	n.ChangeLog()
-	n.Load(checkpoint.items(), r.last())
+	n.Load(n.Collect(checkpoint.items()...), r.last())
 	n.LoadBucket(n.pull(), r.boot, r.last())
 	firstMillis := func() int64 { return r.placeOf(trimmed + 1).Millis }
 	n.Begin(firstMillis)

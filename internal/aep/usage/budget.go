@@ -30,7 +30,7 @@ const noDay = Day(math.MaxInt32)
 type size struct {
 	extraCells int
 	bytes      int64
-	heapBytes  int64 // see [day.heapBytes]
+	memory     Memory
 
 	// The oldest day that has hours, that has extra cells, and that exceeds smallBounds; or
 	// noDay.
@@ -93,7 +93,7 @@ func (b *FleetTotals) measure() size {
 	for date, d := range b.days {
 		bytes := d.bytes()
 		s.bytes += bytes
-		s.heapBytes += d.heapBytes()
+		s.memory.addDay(d)
 		s.extraCells += d.extraCells
 		if d.detail == byHour {
 			s.withHours = min(s.withHours, date)
@@ -149,6 +149,13 @@ func (b *FleetTotals) reduce(date Day, to detail) {
 	}
 	b.days[date] = less
 	b.changedLocked(date, less)
+}
+
+// settle follows a load. It frees the tables that merging has opened, and measures the days, so
+// that Memory need not visit them all at each call until the next Fit.
+func (b *FleetTotals) settle() {
+	b.closeEarlierDays()
+	b.measure()
 }
 
 // closeEarlierDays encodes each day that is open (decoded into a table for writing), except the

@@ -49,6 +49,13 @@ func NewNodeTotals(days int, now time.Time) *NodeTotals {
 // AreKept reports whether the setting allows totals.
 func (s *NodeTotals) AreKept() bool { return s.days > 0 }
 
+// FirstDay returns the oldest day that is kept.
+func (s *NodeTotals) FirstDay() Day {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.first
+}
+
 // Of returns a fleet's totals, and creates them if needed. The caller bounds the number of
 // fleets.
 func (s *NodeTotals) Of(fleet string) *FleetTotals {

@@ -1,6 +1,10 @@
 package usage
 
-import "github.com/sluice-relay/sluice/internal/lib/fields"
+import (
+	"bytes"
+
+	"github.com/sluice-relay/sluice/internal/lib/fields"
+)
 
 // formatVersion is the version of the format in which detailed daily totals (pages), records of
 // what was counted of each session (receipts) and the items of a cluster's bucket are stored. Later
@@ -75,5 +79,6 @@ func namesOf(table []string, key lineKey) (names Names) {
 	return names
 }
 
-// trimmed returns data without spare capacity, because it may be kept for a year.
-func trimmed(data []byte) []byte { return append(make([]byte, 0, len(data)), data...) }
+// trimmed returns data without spare capacity, because it may be kept for a year. The result's
+// capacity is what the allocator has really taken.
+func trimmed(data []byte) []byte { return bytes.Clone(data) }

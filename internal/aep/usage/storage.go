@@ -2,21 +2,16 @@ package usage
 
 import (
 	"bytes"
-	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
-
-	"github.com/cespare/xxhash/v2"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// This file converts between the totals in memory and the items of a checkpoint. The caller reads
-// and stores the items. The keys of all but the extent name their fleet. The extent says which
+// This file converts the totals in memory to the items of a checkpoint, and load.go does the
+// reverse. The caller reads and stores the items. The keys of all but the extent name their fleet. The extent says which
 // events the totals cover. A day is stored in a short form (outline) and in full (pages). A
 // receipt records what was counted of one session.
 //
@@ -66,25 +61,38 @@ func parseDayKey(key history.ItemKey) (date Day, number int, ok bool) {
 // parts share their bytes with the day in memory.
 type storedDay struct {
 	outline []byte
-	pages   map[int][]byte
+	pages   [][]byte // nil for a missing page, which is never the last
+}
+
+// get returns an item's data, or nil. number is from parseDayKey.
+func (s *storedDay) get(number int) []byte {
+	switch {
+	case s == nil || number >= len(s.pages):
+		return nil
+	case number < 0:
+		return s.outline
+	}
+	return s.pages[number]
 }
 
 // set notes an item's data, which is nil if it is erased. number is from parseDayKey.
 func (s *storedDay) set(number int, data []byte) {
-	switch {
-	case number < 0:
+	if number < 0 {
 		s.outline = data
-	case data == nil:
-		delete(s.pages, number)
-	case s.pages == nil:
-		s.pages = map[int][]byte{number: data}
-	default:
-		s.pages[number] = data
+		return
+	}
+	for len(s.pages) <= number {
+		s.pages = append(s.pages, nil)
+	}
+	s.pages[number] = data
+	for len(s.pages) > 0 && s.pages[len(s.pages)-1] == nil {
+		s.pages = s.pages[:len(s.pages)-1]
 	}
 }
 
 func (s *storedDay) equal(other *storedDay) bool {
-	return other != nil && bytes.Equal(s.outline, other.outline) && maps.EqualFunc(s.pages, other.pages, bytes.Equal)
+	return other != nil && !differs(s.outline, other.outline) &&
+		slices.EqualFunc(s.pages, other.pages, func(a, b []byte) bool { return !differs(a, b) })
 }
 
 // copies decodes a day's two stored forms, full (pages) and short (outline). It returns the
@@ -94,12 +102,8 @@ func (s *storedDay) equal(other *storedDay) bool {
 func (s *storedDay) copies() (copies []*day, damaged int) {
 	var paged *day
 	if len(s.pages) > 0 {
-		pages := make([][]byte, len(s.pages))
-		for number := range pages {
-			pages[number] = s.pages[number] // a missing one cannot be read
-		}
 		var err error
-		paged, err = dayOfPages(pages)
+		paged, err = dayOfPages(slices.Clone(s.pages)) // a missing one cannot be read
 		if err != nil {
 			damaged++
 		} else {
@@ -119,180 +123,6 @@ func (s *storedDay) copies() (copies []*day, damaged int) {
 		copies = append(copies, outlined)
 	}
 	return copies, damaged
-}
-
-// Loaded says what the totals lack after stored items have been merged into them.
-type Loaded struct {
-	NoExtent bool // the checkpoint was written without totals, or that item is damaged
-	Damaged  int  // items that could not be read
-	Behind   bool // a day lacks events that the checkpoint's summaries have
-}
-
-// NeedsRecount reports whether the history may have usage that a start from the checkpoint misses.
-func (l Loaded) NeedsRecount() bool { return l.NoExtent || l.Damaged > 0 || l.Behind }
-
-// Load merges a checkpoint's items into the totals in memory, at the start of a recovery and
-// before the history is replayed. last is the history's last batch.
-func (s *NodeTotals) Load(items []history.Item, last uint64) (loaded Loaded) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for key, stored := range groupByDay(items) {
-		damaged, lacksEvents := s.loadDayLocked(key, stored)
-		loaded.Damaged += damaged
-		loaded.Behind = loaded.Behind || lacksEvents
-		if lacksEvents {
-			s.noteDamagedLocked(key)
-		}
-	}
-	s.loadReceiptsLocked(items)
-	loaded.NoExtent = true
-	for _, it := range items {
-		if it.ItemKey != extentKey {
-			continue
-		}
-		loaded.NoExtent = !s.loadExtentLocked(it.Data, last)
-		if loaded.NoExtent {
-			loaded.Damaged++
-		}
-	}
-	mustErase := s.stored && !s.AreKept()
-	s.due = s.due || mustErase || loaded.Damaged > 0
-	return loaded
-}
-
-// NamesSince returns a range of item names with which to query a history.Catalog. The range
-// covers all pages of receipts (records of what was counted of each session), and the days from
-// that of millis (in Unix milliseconds) on.
-func NamesSince(millis int64) (first, before string) {
-	return DayOf(millis).String(), receiptsName + "0" // a date sorts before a letter, and "/" before "0"
-}
-
-// Adopt merges the daily totals and the receipts (per-session records that detect resent events)
-// saved by another relay that is further ahead in the history. Its copy of a day may end with the
-// same event as this relay's and still have more, if a deletion erased events before this relay
-// read them.
-//
-// items must include the totals of each day with events that this relay has yet to read. The
-// adopted receipts have already seen those events and will not check them for resends again, so the
-// daily totals must already include them too.
-func (s *NodeTotals) Adopt(items []history.Item) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for key, stored := range groupByDay(items) {
-		damaged, lacksEvents := s.loadDayLocked(key, stored)
-		s.due = s.due || damaged > 0
-		if lacksEvents {
-			s.noteLackLocked(key)
-		}
-	}
-	s.loadReceiptsLocked(items)
-}
-
-type dayKey struct {
-	fleet string
-	date  Day
-}
-
-func groupByDay(items []history.Item) map[dayKey]*storedDay {
-	days := map[dayKey]*storedDay{}
-	for _, it := range items {
-		date, number, ok := parseDayKey(it.ItemKey)
-		if !ok || it.Data == nil {
-			continue
-		}
-		key := dayKey{it.Fleet, date}
-		if days[key] == nil {
-			days[key] = new(storedDay)
-		}
-		days[key].set(number, it.Data)
-	}
-	return days
-}
-
-// loadDayLocked merges a day's stored totals into memory, and notes that the next save must check
-// whether the result differs from what is stored. It reports how many of the day's two stored forms
-// (short and full) are damaged, and whether the result may lack events.
-func (s *NodeTotals) loadDayLocked(key dayKey, stored *storedDay) (damaged int, lacksEvents bool) {
-	b := s.ofLocked(key.fleet)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.days[key.date] != nil && stored.equal(b.stored[key.date]) { // it was loaded or saved here
-		return 0, false
-	}
-	b.stored[key.date] = stored
-	b.unsaved[key.date] = struct{}{}
-	if key.date < b.first {
-		s.due = true
-		return 0, false
-	}
-	copies, damaged := stored.copies()
-	for _, d := range copies {
-		lacksEvents = b.mergeLocked(key.date, d, s.through) || lacksEvents
-	}
-	return damaged, lacksEvents || b.days[key.date] == nil
-}
-
-// noteDamagedLocked records that a day lacks events, which the replay of the history may still
-// supply.
-func (s *NodeTotals) noteDamagedLocked(key dayKey) {
-	b := s.ofLocked(key.fleet)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.damaged[key.date] = struct{}{}
-}
-
-// noteLackLocked records that a day lacks events for good, so that its fleet's totals are
-// complete only from the end of that day, or from now.
-func (s *NodeTotals) noteLackLocked(key dayKey) {
-	b := s.ofLocked(key.fleet)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.since = max(b.since, min(time.Now().UnixMilli(), (key.date+1).millis()))
-	s.lost = max(s.lost, s.through)
-}
-
-func (s *NodeTotals) loadReceiptsLocked(items []history.Item) {
-	for _, it := range items {
-		if of, number, ok := parsePageKey(it.ItemKey); ok && of == receiptsName {
-			s.ofLocked(it.Fleet).loadReceipts(number, it.Data)
-		}
-	}
-}
-
-func (b *FleetTotals) loadReceipts(number int, data []byte) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	page, hash := b.receipts.page(number), xxhash.Sum64(data)
-	if hash == page.loaded { // a start reads the totals twice
-		return
-	}
-	page.loaded = hash
-	if !b.receipts.merge(number, data, math.MaxUint64) {
-		page.changes++
-	}
-}
-
-func (s *NodeTotals) loadExtentLocked(data []byte, last uint64) (intact bool) {
-	s.stored = true
-	var x extent
-	if fields.Read(data, history.CheckpointVersion, x.describe) != nil {
-		return false
-	}
-	// A running relay that recovers again already knows up to which batch its totals reach. Taking
-	// an older value from the checkpoint would make it report the batches in between as lost,
-	// although it has counted them.
-	if s.since == 0 || x.through > s.through {
-		s.continueFromLocked(&x, last)
-	}
-	return true
-}
-
-// Recounted records that the history has been replayed for the days that lacked events, so they no
-// longer count as damaged.
-func (s *NodeTotals) Recounted() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.eachFleetLocked(func(_ string, b *FleetTotals) { clear(b.damaged) })
 }
 
 // Items returns the items to save in a checkpoint: the extent (which events the totals cover),
@@ -366,12 +196,12 @@ func (b *FleetTotals) changesLocked(fleet string, date Day, withPages bool) (ite
 		items = append(items, history.Item{ItemKey: outlineKey(fleet, date), Data: current.outline})
 	}
 	for number, data := range current.pages {
-		if differs(data, stored.pages[number]) {
+		if differs(data, stored.get(number)) {
 			items = append(items, history.Item{ItemKey: pageKey(fleet, date.String(), number), Data: data})
 		}
 	}
-	for _, number := range slices.Sorted(maps.Keys(stored.pages)) {
-		if number >= len(current.pages) {
+	for number, data := range stored.pages {
+		if data != nil && number >= len(current.pages) {
 			items = append(items, history.Item{ItemKey: pageKey(fleet, date.String(), number)})
 		}
 	}

@@ -43,7 +43,7 @@ func TestTheLogCanBeReadAgain(t *testing.T) {
 		spend(b, uint64(day+1), day/2, Names{})
 	}
 	s.Discard()
-	s.Load(saved.items(), 9)                             // what memory has is newer
+	s.Load(s.Collect(saved.items()...), 9)               // what memory has is newer
 	b.Add(placeAt(1, 25*time.Hour), tokens(10, Names{})) // a restored log uses the number again
 	wantTokens(t, b, dayOf, "2026-01-31=2 2026-02-01=12")
 }
@@ -72,7 +72,7 @@ func TestAnOlderExtentDoesNotReplaceTheOwn(t *testing.T) {
 	s.Advance(5)
 	saved.save(s)
 	s.Advance(9)
-	s.Load(saved.items(), 9)
+	s.Load(s.Collect(saved.items()...), 9)
 	s.NoteLoss("", 9, noon.Add(time.Hour).UnixMilli)
 	if since := s.CompleteSince(); !since.Equal(noon) {
 		t.Errorf("complete since %v", since)
@@ -156,7 +156,7 @@ func TestADamagedDayOfAnotherRelayIsSavedAgain(t *testing.T) {
 	saved.save(s)
 	intact := saved[todayOutline]
 	saved[todayOutline] = []byte{1}
-	s.Adopt(saved.items())
+	s.Adopt(s.Collect(saved.items()...))
 	due := s.TakeDue()
 	saved.save(s)
 	if !due || !bytes.Equal(saved[todayOutline], intact) {
@@ -191,7 +191,7 @@ func FuzzItems(f *testing.F) {
 			s := NewNodeTotals(1, noon)
 			spend(s.Of("f"), 1, 0, Names{"old"})
 			items := []history.Item{{ItemKey: key, Data: data}}
-			s.Load(items, 9)
+			s.Load(s.Collect(items...), 9)
 			s.LoadBucket(Pulled{Items: items}, "", 9)
 			s.Of("f").Add(TimedPlace{Millis: noon.UnixMilli()}, change)
 			s.Fit(noon.AddDate(1, 0, 0))

@@ -79,7 +79,7 @@ func (sh itemStore) items() (items []history.Item) {
 func (sh itemStore) open(days int) (*NodeTotals, Loaded) {
 	s := NewNodeTotals(days, noon)
 	s.ChangeLog()
-	loaded := s.Load(sh.items(), 1<<40)
+	loaded := s.Load(s.Collect(sh.items()...), 1<<40)
 	return s, loaded
 }
 

@@ -55,6 +55,20 @@ func (p Plan) Fit(wanted int64) int64 {
 // the buffers can give up.
 func (p Plan) State() int64 { return p.Budget/2 + p.Buffers - p.leastBuffers() }
 
+// Reserve returns by how much the smaller holders of state may exceed State together.
+func (p Plan) Reserve() int64 { return p.Budget / 4 }
+
+// LimitForState returns the lowest limit, in steps of 64 MiB, whose State has room for so
+// many bytes.
+func LimitForState(bytes int64) int64 {
+	const step = 64 * mebibyte
+	limit := max(bytes/step, 1) * step
+	for NewPlan(limit, 0).State() < bytes {
+		limit += step
+	}
+	return limit
+}
+
 // BuffersBeside returns what is left for the replay buffers beside so many bytes of state.
 func (p Plan) BuffersBeside(state int64) int64 {
 	return min(max(p.State()-state, 0)+p.leastBuffers(), p.Buffers)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +18,41 @@ import (
 const maxRereads = 8
 
 // heads has the latest head of each of some items.
-type heads map[history.ItemKey]message
+type heads map[history.ItemKey]readHead
+
+// readHead is what a Read keeps of a head. A message with its headers takes several times as
+// much memory as a small item, and a start reads all heads (R4480).
+type readHead struct {
+	revision
+	data    []byte   // unpacked; nil if the item is erased or has chunks
+	chunked *message // the head itself, if it names chunks
+}
+
+func readHeadOf(head message) readHead {
+	h := readHead{revision: revisionOf(head)}
+	h.write = strings.Clone(h.write) // or it keeps all headers alive
+	if head.header.Get(headerChunks) != "" {
+		h.chunked = new(head)
+	} else if h.live {
+		h.data = unpackValue(head.data, head.header.Get(headerSum))
+	}
+	return h
+}
+
+var _ history.UsageSizer = (*Log)(nil)
+
+// UsageSize implements history.UsageSizer for the totals in the bucket, and is zero without one.
+// NATS counts compressed data and headers, which together are near the size of the items.
+func (l *Log) UsageSize(ctx context.Context, _ string) (history.UsageSize, error) {
+	if l.Bucket() == nil {
+		return history.UsageSize{}, nil
+	}
+	info, err := l.bucket.lookUp(ctx)
+	if err != nil {
+		return history.UsageSize{}, err
+	}
+	return history.UsageSize{Days: int64(info.State.Msgs), DayBytes: int64(info.State.Bytes)}, nil
+}
 
 // Rewind implements history.Bucket.
 func (b *bucket) Rewind() { b.lastRead = nil }
@@ -59,26 +94,31 @@ func (b *bucket) read(ctx context.Context, info *jetstream.StreamInfo) (items []
 
 	position := info.State.LastSeq
 	revisions := make(map[history.ItemKey]revision, len(found))
+	items = slices.Grow(items, len(found))
 	for key, head := range found {
 		position = max(position, head.number)
 		if !whole && head.number <= b.known[key].number {
 			continue
 		}
-		data, latest, err := b.readValue(ctx, key, head)
-		if err != nil {
-			return nil, false, err
+		if head.chunked != nil {
+			head.data, head.revision, err = b.readValue(ctx, key, *head.chunked)
+			if err != nil {
+				return nil, false, err
+			}
 		}
-		revisions[key] = latest
-		if data != nil || !whole {
-			items = append(items, history.Item{ItemKey: key, Data: data})
+		revisions[key] = head.revision
+		if head.data != nil || !whole {
+			items = append(items, history.Item{ItemKey: key, Data: head.data})
 		}
 	}
 
 	// Nothing is remembered before this, so that the Read after a failed one misses nothing.
 	b.position = position
-	maps.DeleteFunc(b.known, func(_ history.ItemKey, r revision) bool {
-		return whole || (!r.live && time.Since(r.noted) > 2*erasureAge)
-	})
+	if whole {
+		b.known = revisions
+		return items, whole, nil
+	}
+	maps.DeleteFunc(b.known, func(_ history.ItemKey, r revision) bool { return !r.live && time.Since(r.noted) > 2*erasureAge })
 	maps.Copy(b.known, revisions)
 	return items, whole, nil
 }
@@ -132,12 +172,12 @@ func (b *bucket) readChanges(ctx context.Context, last uint64) (found heads, res
 // from a backup.
 func (b *bucket) contradicts(found heads, from uint64) bool {
 	for key, head := range found {
-		if head.number <= b.position && !b.known[key].is(revisionOf(head)) {
+		if head.number <= b.position && !b.known[key].is(head.revision) {
 			return true
 		}
 	}
 	for key, r := range b.known {
-		if r.live && r.number >= from && found[key].number <= r.number && !r.is(revisionOf(found[key])) {
+		if r.live && r.number >= from && found[key].number <= r.number && !r.is(found[key].revision) {
 			return true
 		}
 	}
@@ -150,7 +190,7 @@ func (b *bucket) readHeads(ctx context.Context, from, last uint64) (heads, error
 	prefix := b.subject("")
 	err := b.getter(prefixHead+"*").scan(ctx, from, func(m message) bool {
 		if key, ok := parseHeadKey(strings.TrimPrefix(m.subject, prefix)); ok {
-			found[key] = m
+			found[key] = readHeadOf(m)
 		}
 		// A head that is replaced meanwhile moves to the end, so last is not the end yet.
 		return m.number < last || m.header.Get(headerPending) != "0"

@@ -59,8 +59,7 @@ func (l *Log) loadItems() ([]history.Item, error) {
 	if isMissingTable(err) {
 		return nil, history.ErrNoCheckpoint
 	}
-	usageItems, usageErr := l.usageItems("") // last, so that they are no older
-	return append(items, usageItems...), errors.Join(err, usageErr)
+	return items, err
 }
 
 // Get implements history.Catalog.
@@ -93,20 +92,33 @@ func (l *Log) items(query string, args ...any) (items []history.Item, err error)
 		}
 		return c.Rows(query, args, func(rows *sql.Rows) error {
 			var it history.Item
-			if err := rows.Scan(&it.Kind, &it.Fleet, &it.Name, &it.Class, &it.At.Batch, &it.At.Index, &it.Millis, &it.Data); err != nil {
-				return fmt.Errorf("%w: the checkpoint: %w", history.ErrDamaged, err)
-			}
-			if it.Data == nil {
-				it.Data = []byte{} // damaged, not missing
+			if err := scanItem(rows, &it, &it.Kind, &it.Fleet, &it.Name, &it.Class, &it.At.Batch, &it.At.Index, &it.Millis, &it.Data); err != nil {
+				return err
 			}
 			items = append(items, it)
 			return nil
 		})
 	})
-	if sqldb.Corrupt(err) {
-		err = fmt.Errorf("%w: the checkpoint: %w", history.ErrDamaged, err)
+	return withoutFleets(items, hidden), asDamage(err)
+}
+
+// scanItem reads a row into columns, which are fields of it.
+func scanItem(rows *sql.Rows, it *history.Item, columns ...any) error {
+	if err := rows.Scan(columns...); err != nil {
+		return fmt.Errorf("%w: the checkpoint: %w", history.ErrDamaged, err)
 	}
-	return withoutFleets(items, hidden), err
+	if it.Data == nil {
+		it.Data = []byte{} // damaged, not missing
+	}
+	return nil
+}
+
+// asDamage marks the error of a corrupt file, so that the journal does not try again.
+func asDamage(err error) error {
+	if sqldb.Corrupt(err) {
+		return fmt.Errorf("%w: the checkpoint: %w", history.ErrDamaged, err)
+	}
+	return err
 }
 
 // HasSummary implements history.Catalog.
