@@ -50,13 +50,18 @@ func inGroup(t *testing.T, args ...string) []string {
 
 // start starts a relay. When the test ends, it must serve again, and stop cleanly.
 func start(t *testing.T, env ...string) *relay {
-	env = append(env, "AEP_TOKEN="+token, "SLUICE_SURFACES=aep", "SLUICE_DATA="+t.TempDir(), "GOMEMLIMIT=", "GOGC=")
+	r := startIn(t, t.TempDir(), env...)
+	t.Cleanup(r.checkRecovery)
+	return r
+}
+
+// startIn starts a relay on a data directory, and kills it when the test ends.
+func startIn(t *testing.T, data string, env ...string) *relay {
+	env = append(env, "AEP_TOKEN="+token, "SLUICE_SURFACES=aep", "SLUICE_DATA="+data, "GOMEMLIMIT=", "GOGC=")
 	p, err := process.StartRelay(process.RelayCommand("sh", inGroup(t, "serve"), env...))
 	fixture.NoError(t, err)
 	t.Cleanup(p.Kill)
-	r := &relay{Relay: p, t: t}
-	t.Cleanup(r.checkRecovery)
-	return r
+	return &relay{Relay: p, t: t}
 }
 
 func (r *relay) checkRecovery() {

@@ -18,6 +18,11 @@ import (
 func tokenOfFleet(n int) string { return fmt.Sprint(token, n) }
 
 func startWithFleets(t *testing.T, fleets int, env ...string) *relay {
+	return start(t, append(env, accessOfFleets(t, fleets))...)
+}
+
+// accessOfFleets returns the setting for an access file with the fleets f0 and so on.
+func accessOfFleets(t *testing.T, fleets int) string {
 	text := fmt.Appendf(nil, "max_fleets = %d\n", fleets+1)
 	for n := range fleets {
 		text = fmt.Appendf(text, "[[grant]]\nname = \"g%d\"\nfleet = \"f%[1]d\"\nmay = [\"publish\", \"observe\"]\ntoken_sha256 = \"%x\"\n",
@@ -25,7 +30,7 @@ func startWithFleets(t *testing.T, fleets int, env ...string) *relay {
 	}
 	path := filepath.Join(t.TempDir(), "access.toml")
 	fixture.NoError(t, os.WriteFile(path, text, 0o600))
-	return start(t, append(env, "SLUICE_ACCESS="+path)...)
+	return "SLUICE_ACCESS=" + path
 }
 
 // R2799, R3020, R3021, R3022
