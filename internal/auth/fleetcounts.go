@@ -26,7 +26,10 @@ type FleetList struct {
 	Fleets    []FleetCounts `json:"fleets"`
 }
 
-type fleetCounters struct{ events, bytes, refusals atomic.Int64 }
+type fleetCounters struct {
+	events, bytes, refusals atomic.Int64
+	isUsed                  atomic.Bool // since the last SurveyFleets
+}
 
 func (c *fleetCounters) read(fleet string, connections int) FleetCounts {
 	return FleetCounts{Fleet: fleet, Events: c.events.Load(), Bytes: c.bytes.Load(), Connections: connections, Refusals: c.refusals.Load()}
@@ -79,7 +82,7 @@ func (t *fleetTable) all(yield func(string, *fleetCounters) bool) {
 }
 
 // CountFleet gives a fleet its counters, if there is room. So does its first event or connection.
-func (a *Auth) CountFleet(fleet string) { a.fleets.findOrAdd(fleet, a.MaxFleets()) }
+func (a *Auth) CountFleet(fleet string) { a.fleets.findOrAdd(fleet, a.MaxFleets()).noteUse() }
 
 // CountPublished counts accepted events for the grant and its fleet.
 func (g *Grant) CountPublished(events, bytes int) {
@@ -129,6 +132,11 @@ func (a *Auth) CountsOfFleet(fleet string) (FleetCounts, bool) {
 // connections count until they close. Loops must not call it.
 func (a *Auth) ForgetFleet(fleet string) {
 	a.fleets.remove(fleet)
+	a.forgetGrantsOf(fleet)
+}
+
+// forgetGrantsOf drops the counters of a fleet's grants, and its rates and theirs.
+func (a *Auth) forgetGrantsOf(fleet string) {
 	a.usage.rates.forgetFleet(fleet)
 
 	a.mu.Lock() // no reload may issue a grant meanwhile

@@ -58,6 +58,7 @@ func (g *Grant) Disconnect() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.addLocked(g, -1)
+	g.auth.NoteRequest(g.Fleet) // it was in use until now
 }
 
 // Closing keeps a connection in its fleet's limits after Disconnect, until release is called.
@@ -92,10 +93,10 @@ func (g *Grant) connect(old *Grant) error {
 	if g.auth == nil {
 		return nil
 	}
-	g.auth.CountFleet(g.Fleet)
 	u := &g.auth.usage
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	g.auth.CountFleet(g.Fleet) // under the lock, or RetireFleet could come in between
 	if err := u.checkLocked(g, old); err != nil {
 		g.Count(Refused, 1)
 		return err

@@ -101,7 +101,8 @@ func (s *Surface) holdsFleet(name string) (bool, error) {
 	s.store.CatchUp(func(err error) { caughtUp <- err })
 	err := <-caughtUp
 	_, isCounted := s.cfg.Auth.CountsOfFleet(name) // the hub lacks a fleet that uses only aep-0.1
-	return isCounted || s.hub.Find(name) != nil || s.isWithheld(name), err
+	_, _, isKnown := s.hub.Trace(name)
+	return isCounted || isKnown || s.isWithheld(name), err
 }
 
 func answerErasure(x *serve.Exchange, body []byte, err error) {

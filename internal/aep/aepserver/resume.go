@@ -19,7 +19,7 @@ func (s *Surface) replayersOf(f *hub.Fleet) *store.Replayers {
 	r, ok := s.replayers.Load(f)
 	if !ok {
 		r, _ = s.replayers.LoadOrStore(f, new(store.Replayers))
-		if f.Erased() { // a late reader must not keep the fleet in memory
+		if f.HasLeft() { // a late reader must not keep the fleet in memory
 			s.replayers.Delete(f)
 		}
 	}

@@ -92,7 +92,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
 	method, path := h.RouteMethod(), string(h.Path)
 	grant, err := s.authenticate(x)
-	if err == nil && s.hub.Find(grant.Fleet) != nil { // the hub bounds the number of accounts
+	if err == nil && s.hub.NoteRequest(grant.Fleet) { // the hub bounds the number of accounts
 		x.ChargeTo(grant.Fleet)
 	}
 	if err == nil && s.cfg.Auth.UsesReserve(grant) && !h.IsWebSocketUpgrade() {

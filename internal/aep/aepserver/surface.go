@@ -128,6 +128,7 @@ func New(cfg Config) *Surface {
 		TrimTo: func(f *hub.Fleet, bytes int64) { s.replayersOf(f).TrimTo(bytes) },
 	})
 	s.hub.OnErase(func(e hub.Erasure) { s.replayers.Delete(e.Fleet) })
+	s.hub.OnRetire(func(f *hub.Fleet) { s.replayers.Delete(f) })
 	return s
 }
 

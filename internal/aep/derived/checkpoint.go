@@ -1,6 +1,7 @@
 package derived
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -16,41 +17,38 @@ import (
 // describe reads or writes the state that is stored in the checkpoint's mark (the record of how
 // far into the history it reaches) instead of an item of its own: the known losses of events, and a
 // few counters for each fleet. clocks holds, for each fleet, the counter that numbers the
-// OpenTelemetry ids that it has seen.
-func (d *State) describe(c *fields.Codec, clocks map[*hub.Fleet]uint64) {
+// OpenTelemetry ids that it has seen. names are the fleets to write, and tableOf returns the
+// summaries of a fleet that is read or written.
+func (d *State) describe(c *fields.Codec, names []string, clocks map[string]uint64, tableOf func(fleet string) *summary.Table) {
 	d.hub.Summaries.DescribeState(c)
-	fleets := d.hub.All()
-	losers := slices.DeleteFunc(slices.Clone(fleets), func(f *hub.Fleet) bool { return !f.Summaries.HasLoss() })
-	fields.List(c, &fleets, func(c *fields.Codec, f **hub.Fleet) {
-		fleet := d.describeName(c, *f)
-		fleet.Summaries.DescribeState(c)
-		clock := clocks[fleet]
+	losers := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !tableOf(name).HasLoss() })
+	fields.List(c, &names, func(c *fields.Codec, name *string) {
+		fields.Text(c, name)
+		tableOf(*name).DescribeState(c)
+		clock := clocks[*name]
 		fields.Number(c, &clock)
-		clocks[fleet] = clock
+		if c.Reading() {
+			clocks[*name] = clock
+		}
 	})
 	if c.Tail(len(losers) > 0) {
-		fields.List(c, &losers, func(c *fields.Codec, f **hub.Fleet) { d.describeName(c, *f).Summaries.DescribeLoss(c) })
+		fields.List(c, &losers, func(c *fields.Codec, name *string) {
+			fields.Text(c, name)
+			tableOf(*name).DescribeLoss(c)
+		})
 	}
-}
-
-// describeName reads or writes a fleet's name, and returns the fleet of that name.
-func (d *State) describeName(c *fields.Codec, f *hub.Fleet) *hub.Fleet {
-	var name string
-	if !c.Reading() {
-		name = f.Name
-	}
-	fields.Text(c, &name)
-	if c.Reading() && d.outdated[name] { // erased since the save, so read its fields into a throwaway fleet
-		return &hub.Fleet{Summaries: summary.NewSet().NewTable(name, nil)}
-	}
-	return d.hub.StoredFleet(name)
 }
 
 // Cut implements history.ItemSource.
 func (d *State) Cut(whole bool) (state []byte, keys []history.ItemKey) {
-	clocks := map[*hub.Fleet]uint64{}
-	for _, f := range d.hub.All() {
-		clocks[f] = f.IDs.Clock()
+	fleets, retired := d.hub.AllAndNames()
+	var names []string
+	clocks := map[string]uint64{}
+	tables := map[string]*summary.Table{}
+	for _, f := range fleets {
+		names = append(names, f.Name)
+		tables[f.Name] = f.Summaries
+		clocks[f.Name] = f.IDs.Clock()
 		for _, run := range f.IDs.Cut(whole) {
 			keys = append(keys, history.ItemKey{Kind: history.ItemIDs, Fleet: f.Name, Name: strconv.FormatUint(run, 10)})
 		}
@@ -59,7 +57,11 @@ func (d *State) Cut(whole bool) (state []byte, keys []history.ItemKey) {
 		}
 	}
 	keys = append(keys, d.receiptKeys(whole)...)
-	return fields.Write(history.CheckpointVersion, func(c *fields.Codec) { d.describe(c, clocks) }), keys
+	// A retired fleet is written as an empty one, which is how older relays load it.
+	names = append(names, retired...)
+	empty := throwawayTable()
+	tableOf := func(name string) *summary.Table { return cmp.Or(tables[name], empty) }
+	return fields.Write(history.CheckpointVersion, func(c *fields.Codec) { d.describe(c, names, clocks, tableOf) }), keys
 }
 
 func runOf(key history.ItemKey) uint64 {
@@ -104,10 +106,24 @@ func (d *State) Discard() {
 	}
 }
 
-// load fills an empty hub from the state that Cut has returned, and from items.
+// load fills an empty hub from the state that Cut has returned, and from items. Call
+// addFleetsOfMark first.
 func (d *State) load(state []byte, items []history.Item) error {
-	clocks := map[*hub.Fleet]uint64{}
-	if err := fields.Read(state, history.CheckpointVersion, func(c *fields.Codec) { d.describe(c, clocks) }); err != nil {
+	clocks := map[string]uint64{}
+	unused := throwawayTable()
+	fleetOf := func(name string) *hub.Fleet {
+		if d.outdated[name] { // erased since the save
+			return nil
+		}
+		return d.hub.Find(name)
+	}
+	tableOf := func(name string) *summary.Table {
+		if f := fleetOf(name); f != nil {
+			return f.Summaries
+		}
+		return unused
+	}
+	if err := fields.Read(state, history.CheckpointVersion, func(c *fields.Codec) { d.describe(c, nil, clocks, tableOf) }); err != nil {
 		return err
 	}
 	runs := map[string]map[uint64][]byte{}
@@ -120,7 +136,11 @@ func (d *State) load(state []byte, items []history.Item) error {
 		}
 		runs[it.Fleet][runOf(it.ItemKey)] = it.Data
 	}
-	for f, clock := range clocks {
+	for name, clock := range clocks {
+		f := fleetOf(name)
+		if f == nil {
+			continue
+		}
 		if err := f.IDs.Load(clock, runs[f.Name]); err != nil {
 			return err
 		}

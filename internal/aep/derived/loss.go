@@ -127,7 +127,7 @@ func (d *State) tellBuffers(fleet string) {
 }
 
 // loseTrimmed reports as lost all that retention had removed when the recovery began.
-func (d *State) loseTrimmed() {
+func (d *State) loseTrimmed(hasCheckpoint bool) {
 	if lost := d.log.Drops.Common(d.log.First); lost > 0 {
 		// The history does not say when the removed batches were stored. Use the current time until
 		// the first record gives a tighter bound; see BeforeBatch.
@@ -139,7 +139,12 @@ func (d *State) loseTrimmed() {
 	}
 	for fleet, drop := range d.log.Drops.Fleets {
 		d.dropped[fleet] = drop.Batch
-		d.Lose(Trimmed(TrimmedBeforeStart, fleet, drop))
+		loss := Trimmed(TrimmedBeforeStart, fleet, drop)
+		if hasCheckpoint && d.log.MaxAge != 0 && fleet != "" && d.hub.Find(fleet) == nil {
+			d.loseTrimmedOfAbsent(loss)
+		} else {
+			d.Lose(loss)
+		}
 	}
 }
 

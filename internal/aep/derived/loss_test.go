@@ -2,6 +2,7 @@ package derived_test
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -21,7 +22,7 @@ func TestWhatEachCauseOfALossReaches(t *testing.T) {
 		t.Helper()
 		withFile(t, historystore.Config{}, func(t *testing.T, r *rig) {
 			state := derived.New(r.hub) // the sink's own is private; this one tells the same hub
-			state.UseJournal(r.journal)
+			state.UseJournal(r.journal, new(sync.Mutex))
 			if _, err := state.Open(t.Context(), history.Start{Log: r.journal.State()}); err != nil {
 				t.Fatal(err)
 			}

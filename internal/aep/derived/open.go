@@ -34,11 +34,14 @@ func (d *State) Open(ctx context.Context, start history.Start) (*history.Salvage
 	if start.Salvage != nil {
 		d.loadSalvage(start.Salvage)
 	}
-	d.loseTrimmed()
+	d.loseTrimmed(start.Mark != nil)
 	if start.Mark == nil {
 		return nil, nil
 	}
 	d.forgetSummaryLosses()
+	if err := d.addFleetsOfMark(start.Mark.State, start.Items); err != nil {
+		return nil, asDamage(err)
+	}
 	if err := d.load(start.Mark.State, start.Items); err != nil {
 		return nil, asDamage(err)
 	}
@@ -143,7 +146,7 @@ func (d *State) salvage(start history.Start, damage error) (*history.Salvage, er
 
 // loadSalvage fills the empty hub with the intact summaries of a checkpoint that is replaced.
 func (d *State) loadSalvage(salvage *history.Salvage) {
-	if d.load(salvage.State, nil) != nil {
+	if d.addFleetsOfMark(salvage.State, salvage.Items) != nil || d.load(salvage.State, nil) != nil {
 		return
 	}
 	for name, items := range summariesByFleet(salvage.Items) {

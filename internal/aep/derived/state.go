@@ -1,6 +1,7 @@
 package derived
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -21,6 +22,8 @@ type State struct {
 	// Immutable once the relay serves.
 	hub     *hub.Hub
 	journal *history.Journal // nil without a history
+	// applying is held by the sink while it applies a batch. It is taken before erasedMu.
+	applying sync.Locker
 
 	// Any goroutine.
 	catalog atomic.Pointer[history.Catalog] // nil unless the history has one
@@ -64,8 +67,12 @@ type reading struct {
 // New returns the state of a hub that has no history yet.
 func New(h *hub.Hub) *State { return &State{hub: h, view: newBucketView()} }
 
-// UseJournal gives the state its history. Call it before the journal starts.
-func (d *State) UseJournal(j *history.Journal) { d.journal = j }
+// UseJournal gives the state its history, and the lock that the sink holds while it applies a
+// batch. Call it before the journal starts.
+func (d *State) UseJournal(j *history.Journal, applying sync.Locker) {
+	d.journal = j
+	d.applying = applying
+}
 
 // Fleet returns the fleet of a record, ready for events from the history.
 func (d *State) Fleet(name string) *hub.Fleet {

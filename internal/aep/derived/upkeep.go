@@ -44,7 +44,9 @@ func (d *State) Upkeep() (due bool) {
 	var errs []error
 	if !now.Before(u.nextAt) && len(u.expiries) == 0 {
 		u.nextAt = now.Add(upkeepInterval)
-		due = d.beginExpiries(now.UnixMilli())
+		retiring, err := d.retireFleets(now)
+		errs = append(errs, err)
+		due = d.beginExpiries(now.UnixMilli()) || retiring
 	}
 	u.expiries = slices.DeleteFunc(u.expiries, func(e *expiry) bool {
 		erased, err := e.round(d.catalog.Load(), now.UnixMilli())

@@ -50,6 +50,9 @@ func (j *Journal) enqueue(fleet string, waiting *job) {
 	})
 }
 
+// ForgetReaders drops what the journal keeps to order the reads of a fleet that has none.
+func (j *Journal) ForgetReaders(fleet string) { j.orders.Delete(fleet) }
+
 func (j *Journal) orderOf(fleet string) *order {
 	o, ok := j.orders.Load(fleet)
 	if !ok {

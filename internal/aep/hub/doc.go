@@ -72,9 +72,11 @@
 //     forbidden request does not count against the rate limits.
 //   - HUB-5: a deletion removes a session from the buffers, the summaries, the ids and the
 //     log. The totals keep its usage.
-//   - HUB-6: a Fleet lasts until it is erased, even across a reset of the history. A pointer to
-//     an erased Fleet stays safe to use, and never reaches a later fleet of the same name
-//     (erase.go).
+//   - HUB-6: a Fleet lasts until it is erased or retired, even across a reset of the history. A
+//     pointer to an erased Fleet stays safe to use, and never reaches a later fleet of the same
+//     name (erase.go).
+//   - HUB-7: a Fleet is retired only if nobody has looked it up or submitted to it since the
+//     last survey began. A retired Fleet takes no submission and gets no event (retire.go).
 //
 // Any goroutine may use the hub. A session's buffer may be read under a claim's lock, never the
 // reverse.

@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -52,6 +51,8 @@ func (h *Hub) EraseFleet(name string, at time.Time, disconnect func(*Fleet)) {
 		return
 	}
 	h.mu.Lock()
+	left, wasRetired := h.retired[name]
+	delete(h.retired, name)
 	f := h.removeLocked(name)
 	h.erasedAt[name] = at
 	hooks := h.eraseHooks
@@ -60,15 +61,22 @@ func (h *Hub) EraseFleet(name string, at time.Time, disconnect func(*Fleet)) {
 	if f != nil {
 		disconnect(f)
 		f.dropSessions()
-		h.Events.Withdraw(h.Events.Next(), func(e *stream.Entry) bool {
-			_, key := entry.Unwrap(e.Event)
-			return key == f.Key
-		})
+		h.withdrawFleet(f.Key)
+	} else if wasRetired {
+		h.withdrawFleet(left.key)
 	}
 	for _, hook := range hooks {
 		hook(Erasure{Name: name, At: at, Fleet: f})
 	}
 	h.Auth.NoteErasure(name, at) // last, because a withheld fleet is served from here on
+}
+
+// withdrawFleet removes a fleet's entries from the in-memory log.
+func (h *Hub) withdrawFleet(fleet entry.FleetKey) {
+	h.Events.Withdraw(h.Events.Next(), func(e *stream.Entry) bool {
+		_, key := entry.Unwrap(e.Event)
+		return key == fleet
+	})
 }
 
 // FirstStored returns the storage time of the oldest event that this process has inserted into
@@ -90,17 +98,15 @@ func (f *Fleet) NoteStored(millis int64) bool {
 	}
 }
 
-// removeLocked undoes addLocked, and returns the fleet or nil.
+// removeLocked takes an erased fleet out of the hub, and returns it or nil.
 func (h *Hub) removeLocked(name string) *Fleet {
 	h.Usage.Erase(name)
 	f := h.Find(name)
 	if f == nil {
 		return nil
 	}
-	h.byName.Delete(name)
 	f.erased.Store(true)
-	others := slices.DeleteFunc(slices.Clone(h.All()), func(other *Fleet) bool { return other == f })
-	h.list.Store(&others)
+	h.unlistLocked(f)
 	h.Summaries.Remove(f.Summaries)
 	return f
 }

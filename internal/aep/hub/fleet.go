@@ -3,6 +3,7 @@ package hub
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/sluice-relay/sluice/engine/session"
@@ -13,7 +14,7 @@ import (
 )
 
 // Fleet is the state that one fleet shares with no other. It is created on first
-// use and lasts until it is erased. Any goroutine.
+// use and lasts until it is erased or retired. Any goroutine.
 type Fleet struct {
 	// Immutable after construction.
 	Name      string
@@ -39,6 +40,7 @@ type Fleet struct {
 	Open          atomic.Int64  // WebSockets
 	conflictAt    atomic.Uint64 // a stream.Pos: the last event that was not buffered because it reused an id
 	placed        atomic.Bool   // it counts towards max_fleets
+	use           atomic.Int32  // see NoteUse
 	erased        atomic.Bool
 	firstStored   atomic.Int64 // see FirstStored
 
@@ -66,18 +68,34 @@ func (h *Hub) Find(name string) *Fleet {
 // addLocked creates a fleet. It adds the fleet to the list of all fleets before publishers can
 // find it by name, so that a reader of all fleets misses none that has events.
 func (h *Hub) addLocked(name string, buffers *session.Buffers) *Fleet {
-	f := &Fleet{Name: name, Key: entry.NewFleetKey(h.added, name), Buffers: buffers, auth: h.Auth}
+	f := h.newFleetLocked(name, h.remainsLocked(name), buffers)
+	delete(h.retired, name)
+	list := append(h.All(), f)
+	h.list.Store(&list)
+	h.byName.Store(name, f)
+	return f
+}
+
+// newFleetLocked returns a Fleet that the caller must list. It takes over what is left of a
+// retired fleet of that name.
+func (h *Hub) newFleetLocked(name string, left remains, buffers *session.Buffers) *Fleet {
+	f := &Fleet{Name: name, Key: left.key, Buffers: buffers, auth: h.Auth}
+	f.firstStored.Store(left.firstStored)
+	buffers.NoteLoss(left.lossAt)
 	f.Kept, f.Claimed = Allowance{h.kept.Account(name)}, Allowance{h.claimed.Account(name)}
 	f.Usage = h.Usage.Of(name)
 	f.lines.init()
 	buffers.ExpectSkips(func(session string) bool { return summary.OriginOf(session).SkipsSeq() })
 	f.Summaries = h.Summaries.NewTable(f.shownName(), func(shareBytes int64) { h.warnOfForgottenQuestions(f, shareBytes) })
 	buffers.Protect(f.Summaries.IsConnected)
-	h.added++
-	list := append(h.All(), f)
-	h.list.Store(&list)
-	h.byName.Store(name, f)
 	return f
+}
+
+// unlistLocked undoes addLocked.
+func (h *Hub) unlistLocked(f *Fleet) {
+	h.byName.Delete(f.Name)
+	others := slices.DeleteFunc(slices.Clone(h.All()), func(other *Fleet) bool { return other == f })
+	h.list.Store(&others)
 }
 
 // shownName returns the name that lists show: none for the default fleet.
@@ -91,13 +109,13 @@ func (f *Fleet) shownName() string {
 // Fleet returns the named fleet, creating it if necessary. The error is a
 // message for the client. Any goroutine.
 func (h *Hub) Fleet(name string) (*Fleet, error) {
-	if f := h.Find(name); f != nil && f.placed.Load() {
+	if f := h.Find(name); f != nil && f.placed.Load() && f.NoteUse() {
 		return f, nil
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	f := h.Find(name)
-	if f != nil && f.placed.Load() {
+	if f != nil && f.NoteUse() && f.placed.Load() {
 		return f, nil
 	}
 	if most := h.Auth.MaxFleets(); h.placesTaken(name) >= most {
@@ -124,12 +142,12 @@ func (f *Fleet) TakePlace() {
 // the history or from another node. Unlike Fleet, it ignores max_fleets, and the fleet does
 // not count towards that limit, because the history also names fleets that are long gone.
 func (h *Hub) StoredFleet(name string) *Fleet {
-	if f := h.Find(name); f != nil {
+	if f := h.Find(name); f != nil && f.NoteUse() {
 		return f
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if f := h.Find(name); f != nil {
+	if f := h.Find(name); f != nil && f.NoteUse() {
 		return f
 	}
 	return h.addLocked(name, h.buffersFor(name))

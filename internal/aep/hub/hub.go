@@ -55,6 +55,12 @@ type Hub struct {
 	added      int // how many fleets there have been
 	erasedAt   map[string]time.Time
 	eraseHooks []func(Erasure)
+	// retired has the fleets of which only the name is left. None of them has a Fleet.
+	retired     map[string]remains
+	retireHooks []func(*Fleet)
+
+	// Owned by the caller of Survey.
+	lastUses map[string]time.Time // when each fleet with a place or metric series was last found in use
 
 	rerunSessions limit.Buckets[uint64] // spaces the warnings about one session
 
@@ -83,6 +89,7 @@ func New(cfg *Config) *Hub {
 	h.bufferLines = limit.Log{Count: 8, Interval: time.Hour}
 	h.summaryLines = limit.Log{Count: 1, Interval: time.Minute}
 	h.erasedAt = map[string]time.Time{}
+	h.retired = map[string]remains{}
 	h.addOwnTables()
 	h.OnErase(func(e Erasure) { h.Auth.ForgetFleet(e.Name) })
 	h.StoredFleet(auth.DefaultFleet).TakePlace()

@@ -128,6 +128,29 @@ func (t *ReportedIDs) trimTo(bytes int64) {
 	t.clocks = kept
 }
 
+// Expire forgets all ids. The next checkpoint removes them too.
+func (t *ReportedIDs) Expire() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.runs) > 0 {
+		for run := range t.runs {
+			t.changedLocked(run)
+		}
+		t.clocks = nil
+		t.runs = nil
+		// Load derives a key's clock from its index in its run, so the next key must begin a run.
+		t.clock = (t.clock + runIDs - 1) / runIDs * runIDs
+		t.trimmed = t.clock
+	}
+}
+
+// IsEmpty reports whether there is no id, and no change to save.
+func (t *ReportedIDs) IsEmpty() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.runs)+len(t.unsaved) == 0
+}
+
 // trimmedOfLocked returns how many keys a run lacks at its beginning.
 func (t *ReportedIDs) trimmedOfLocked(run uint64) int {
 	if run != t.trimmed/runIDs || t.runs[run] == nil {

@@ -104,6 +104,7 @@ func (h *Hub) DropSessions() {
 	for _, f := range h.All() {
 		f.dropSessions()
 	}
+	h.resetRemains()
 	h.Events.Withdraw(h.Events.Next(), func(*stream.Entry) bool { return true })
 }
 

@@ -55,11 +55,17 @@ func NewQueries(h *hub.Hub, s *store.Store, r *control.Router) *Queries {
 	h.AddTable(&hub.Table{Name: "lists", Effect: "the next list of sessions takes longer", Bytes: q.cachedBytes, TrimTo: q.dropCache})
 	h.OnErase(func(e hub.Erasure) {
 		if e.Fleet != nil {
-			q.queues.Delete(e.Fleet)
-			q.dropCache(nil, 0) // of the readers of all fleets
+			q.forget(e.Fleet)
 		}
 	})
+	h.OnRetire(q.forget)
 	return q
+}
+
+// forget drops what is kept for a Fleet that has left the hub.
+func (s *Queries) forget(f *hub.Fleet) {
+	s.queues.Delete(f)
+	s.dropCache(nil, 0) // of the readers of all fleets
 }
 
 // Queue holds the queries of one fleet, so that no fleet uses up another's limits.
@@ -173,7 +179,7 @@ func (s *Queries) QueueOf(g *auth.Grant) (_ *Queue, err error) {
 		fleet: name, unsent: serve.NewBudget(s.hub.Memory.Fit(maxUnsentBytes)),
 		plainLists: make(chan struct{}, maxLists), sinceLists: make(chan struct{}, maxLists),
 	})
-	if f != nil && f.Erased() { // a late query must not keep the fleet in memory
+	if f != nil && f.HasLeft() { // a late query must not keep the fleet in memory
 		s.queues.Delete(f)
 	}
 	return queue.(*Queue), nil

@@ -203,7 +203,7 @@ func (t *Watches) followFleets() {
 	t.coversAll = t.coversAll && all
 	fleets := t.hub.All() // first, so that a name never has two tables
 	for f, table := range t.tables {
-		if f.Erased() {
+		if f.HasLeft() {
 			t.removeTable(table)
 		}
 	}
@@ -220,7 +220,7 @@ func (t *Watches) followFleets() {
 	}
 }
 
-// removeTable takes an erased fleet's rows away from those who watch all fleets (R3573).
+// removeTable takes the rows of a Fleet that has left the hub away from those who watch all fleets (R3573).
 func (t *Watches) removeTable(table *rowTable) {
 	var list []*stream.Entry
 	for name := range table.rows {

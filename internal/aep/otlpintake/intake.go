@@ -67,17 +67,18 @@ func New(h *hub.Hub, s *store.Store) *Intake {
 		Name: "exporters", Effect: "grants whose exports are useless are not listed",
 		Bytes: t.uses.bytes, TrimTo: t.uses.trimTo,
 	})
-	h.OnErase(t.forget)
+	h.OnErase(func(e hub.Erasure) { t.forget(e.Name, e.Fleet) })
+	h.OnRetire(func(f *hub.Fleet) { t.forget(f.Name, f) })
 	return t
 }
 
-// forget drops an erased fleet's spans, and what is known of its exporters.
-func (t *Intake) forget(e hub.Erasure) {
+// forget drops the spans of an erased or retired fleet, and what is known of its exporters.
+func (t *Intake) forget(name string, f *hub.Fleet) {
 	t.mu.Lock()
-	delete(t.fleets, e.Fleet)
+	delete(t.fleets, f)
 	t.mu.Unlock()
 	t.uses.mu.Lock()
-	delete(t.uses.fleets, e.Name)
+	delete(t.uses.fleets, name)
 	t.uses.mu.Unlock()
 }
 
@@ -114,7 +115,7 @@ func (t *Intake) of(f *hub.Fleet) *fleetExports {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.fleets[f] == nil {
-		if f.Erased() {
+		if f.HasLeft() {
 			return new(fleetExports) // a late export must not keep the fleet in memory
 		}
 		t.fleets[f] = new(fleetExports)

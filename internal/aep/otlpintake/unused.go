@@ -67,7 +67,7 @@ func (s *uses) add(f *hub.Fleet, g *auth.Grant, now time.Time, signal otlp.Signa
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f != nil && f.Erased() { // the entry would be listed under the name's next owner
+	if f != nil && f.HasLeft() { // the entry would be listed under the name's next owner
 		return Unused{}, false
 	}
 	u := s.ofLocked(g)

@@ -275,7 +275,7 @@ func (s *Store) tickAdmission() {
 		g.mu.Lock()
 		g.senders = nil
 		s.admission.detector.decayLocked(g)
-		if fleet.(*hub.Fleet).Erased() && g.recent == 0 { // the detector no longer counts it
+		if fleet.(*hub.Fleet).HasLeft() && g.recent == 0 { // the detector no longer counts it
 			s.admission.byFleet.Delete(fleet)
 		}
 		g.matchedLocked(s.passedLocked(g))

@@ -29,20 +29,23 @@ func (s *Store) FindFleet(name string, until time.Time) (place string, err error
 	if s.Restoring() {
 		return "", errRestoring
 	}
-	f, millis := s.hub.Find(name), until.UnixMilli()
-	if f == nil { // a checkpoint names every fleet that the history has
+	millis := until.UnixMilli()
+	f, first, isKnown := s.hub.Trace(name)
+	if !isKnown { // a checkpoint names every fleet that the history has
 		return "", nil
 	}
-	if first := f.FirstStored(); first != 0 && first <= millis {
+	if first != 0 && first <= millis {
 		return inEvents, nil
 	}
-	if f.Usage.HasUpTo(millis) {
-		return inTotals, nil
-	}
-	if found, err := s.derived.HasSummaryUpTo(f, millis); found {
-		return inSummaries, nil
-	} else if err != nil {
-		return "", err
+	if f != nil { // otherwise it is retired, and has neither totals nor summaries
+		if f.Usage.HasUpTo(millis) {
+			return inTotals, nil
+		}
+		if found, err := s.derived.HasSummaryUpTo(f, millis); found {
+			return inSummaries, nil
+		} else if err != nil {
+			return "", err
+		}
 	}
 	js, durable := s.backend.(journalStore)
 	if !durable {

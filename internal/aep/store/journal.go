@@ -1,12 +1,17 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
+
+// errRetired fails a request that has outlasted its Fleet. Its rights were checked against
+// sessions that may have changed since, and an erasure would not reach its events (R4510).
+var errRetired = errors.New("the fleet was retired during the request")
 
 // journalStore is the backend of a relay with a history. The journal appends events to the
 // history (on disk or in NATS), and then passes what is stored to the sink, which inserts it
@@ -20,7 +25,7 @@ type journalStore struct {
 // Call it after Attach and before serving.
 func (s *Store) UseJournal(j *history.Journal) history.Sink {
 	s.backend = journalStore{s, j}
-	s.derived.UseJournal(j)
+	s.derived.UseJournal(j, &s.applied.mu)
 	s.admission.sizing.begin()
 	for _, w := range s.workers {
 		w.Set().PublishersWait = true // every fleet has an admission window
@@ -56,6 +61,8 @@ func (js journalStore) Submit(sub Submission) Progress {
 	switch {
 	case sub.Fleet.Erased():
 		err = ErrErased
+	case !sub.Fleet.NoteUse():
+		err = errRetired
 	case waits:
 		// Each commit costs a sync of the disk, so routine events share one (R1910).
 		err = js.j.EnqueueShared(from, p.records, p.done)

@@ -164,9 +164,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		}
 		if f == nil || f.Name != r.Fleet {
 			f = k.derived.Fleet(r.Fleet)
-			// Only now does the fleet count towards max_fleets. A checkpoint names every fleet
-			// that the relay has ever had, and if all of those counted, new fleets would be
-			// refused for ever. So a fleet counts only once it has a record or a client.
+			// Only now does the fleet count towards max_fleets. A checkpoint also names
+			// fleets that have departed, and if those counted, new fleets would be refused.
+			// So a fleet counts only once it has a record or a client.
 			f.TakePlace()
 			if r.Parsed == nil && !k.s.restoring.Load() {
 				// The record comes from another node, so it has bypassed this node's flow

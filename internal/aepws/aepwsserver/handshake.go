@@ -31,6 +31,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	}
 	grant, err := s.authenticate(h, x.Loop().Now())
 	if err == nil && grant != nil {
+		s.tokens.NoteRequest(grant.Fleet)
 		err = s.tokens.Withheld(grant.Fleet)
 	}
 	unusable := checkUsable(grant)
