@@ -37,3 +37,15 @@ func (s *Set) Spare() int { return len(s.memory.batches.spare) }
 
 // BacklogSample is how many lagging members Backlog looks at.
 const BacklogSample = backlogSample
+
+// RouteBlocks returns how many blocks of routes the waker holds.
+func (w *Waker) RouteBlocks() (count int) {
+	for _, r := range w.routers {
+		for i := range r.blocks {
+			if r.blocks[i].Load() != nil {
+				count++
+			}
+		}
+	}
+	return count
+}

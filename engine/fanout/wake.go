@@ -46,6 +46,19 @@ func (w *Waker) Wake() {
 	}
 }
 
+// Trim frees the routes of entries that have left the log. Appends reuse their room, so only
+// stream.Log.TrimBefore calls for it. Any goroutine.
+func (w *Waker) Trim() {
+	for _, r := range w.routers {
+		gone := min(r.log.Oldest(), r.next()) / blockRoutes
+		for i := range r.blocks {
+			if b := r.blocks[i].Load(); b != nil && b.number < gone {
+				r.blocks[i].CompareAndSwap(b, nil)
+			}
+		}
+	}
+}
+
 // wake clears mask, and wakes the loops whose bits were set. Unless urgent is true, it leaves
 // out those that sleep until their next flush.
 func (r *router) wake(mask *atomic.Uint64, urgent bool) {

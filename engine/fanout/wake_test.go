@@ -208,3 +208,20 @@ func TestWakerLosesNothingWhileSubscriptionsChange(t *testing.T) {
 	}
 	turning.Wait()
 }
+
+func TestTrimFreesOnlyTheRoutesThatHaveLeftTheLog(t *testing.T) {
+	const count = 200
+	r := newWakeRig(t, simloop.Config{})
+	for range count {
+		r.publish("s0")
+	}
+	r.Log.TrimBefore(r.Log.Next() - 1)
+	r.Waker.Trim()
+	if n := r.Waker.RouteBlocks(); n != 1 {
+		t.Errorf("%d blocks of routes are left, want 1", n)
+	}
+	r.publish("s0")
+	if n := r.conns[0].seen.Load(); n != count+1 {
+		t.Errorf("the consumer got %d frames, want %d", n, count+1)
+	}
+}

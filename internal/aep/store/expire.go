@@ -55,5 +55,6 @@ func (a *logAges) advance(now time.Time, next stream.Pos, age time.Duration) str
 func (s *Store) trimLog(before stream.Pos) {
 	if log := s.hub.Events; before > log.Oldest()+1 && s.Matched(before) {
 		log.TrimBefore(before - 1)
+		s.waker.Trim()
 	}
 }
