@@ -124,10 +124,19 @@ func (d *Drops) without(erased Erasures) *Drops {
 	return &rest
 }
 
-// isLater reports whether d has a drop that other lacks.
+// isLater reports whether d has a drop that other lacks, and is not known to be older. A log
+// forgets the drops of erased fleets (R4494), so an older d may have such a drop too.
 func (d *Drops) isLater(other *Drops) bool {
 	if d == nil || other == nil {
 		return d != nil
+	}
+	if d.Latest < other.Latest {
+		return false
+	}
+	for name, drop := range d.Fleets {
+		if drop.Batch < other.Fleets[name].Batch {
+			return false
+		}
 	}
 	return d.Unknown > other.Unknown || d.Markers > other.Markers || len(d.after(other).Fleets) > 0
 }

@@ -105,6 +105,7 @@ func Open(cfg Config) (*Log, error) {
 	l.readMark()
 	_ = l.asWriter(ctx, func() error { return nil }) // marks a loss; every later write tries again
 	_ = l.retain(ctx)                                // before the recovery; upkeep retries and logs a failure
+	_ = (&forgetter{log: l}).run(ctx)                // likewise
 	l.room.Store(l.db.Room())
 	go l.upkeep(ctx)
 	return l, nil

@@ -18,6 +18,7 @@ func (l *Log) upkeep(ctx context.Context) {
 	tick := time.NewTicker(l.cfg.UpkeepInterval)
 	defer tick.Stop()
 	e := eraser{log: l}
+	f := forgetter{log: l}
 	for failing := false; ; {
 		select {
 		case <-tick.C:
@@ -26,7 +27,7 @@ func (l *Log) upkeep(ctx context.Context) {
 			return
 		}
 		l.readMark() // another relay may have saved
-		err := errors.Join(l.retain(ctx), e.run(ctx), l.asWriter(ctx, l.checkFile))
+		err := errors.Join(l.retain(ctx), e.run(ctx), f.run(ctx), l.asWriter(ctx, l.checkFile))
 		if err != nil && !failing && ctx.Err() == nil {
 			l.cfg.Logger.Warn("cannot remove expired or deleted events from the history; retrying", "path", l.cfg.Path, "error", err)
 		}
