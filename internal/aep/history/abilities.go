@@ -2,12 +2,13 @@ package history
 
 // logAbilities holds the optional interfaces that a Log implements; a field is nil if it does
 // not. There are two real logs. Both have multi, checkpoints and versioned. SQLite also has
-// fleets and catalog, and a cluster's log has buckets, beating and remote.
+// fleets, catalog and disk, and a cluster's log has buckets, beating and remote.
 type logAbilities struct {
 	multi       MultiLog
 	fleets      FleetLog
 	checkpoints Checkpoints
 	catalog     Catalog
+	disk        DiskLog
 	buckets     BucketLog
 	beating     BeatingLog
 	versioned   VersionedLog
@@ -19,6 +20,7 @@ func abilitiesOf(log Log) (a logAbilities) {
 	a.fleets, _ = log.(FleetLog)
 	a.checkpoints, _ = log.(Checkpoints)
 	a.catalog, _ = log.(Catalog)
+	a.disk, _ = log.(DiskLog)
 	a.buckets, _ = log.(BucketLog)
 	a.beating, _ = log.(BeatingLog)
 	a.versioned, _ = log.(VersionedLog)

@@ -11,6 +11,9 @@ import (
 const (
 	// gatherNumbers bounds the batches of one read. Gather holds less than twice as many at once.
 	gatherNumbers = 64
+	// coldNumbers bounds them while a read waits for the disk at each page, so that several
+	// reads wait at the same time.
+	coldNumbers = 8
 	// maxGatherReads bounds the reads that Gather has in progress.
 	maxGatherReads = 16
 )
@@ -29,6 +32,24 @@ type Want struct {
 
 	low, high uint64 // the current range; high is 0 once it is done
 	dropped   uint64 // the fleet has nothing left up to here
+}
+
+// DiskLog is a Log in a file, which a start may not find in the kernel's cache.
+type DiskLog interface {
+	// ExpectReads announces that the start will read a share of the log, from 0 to 1.
+	ExpectReads(share float64)
+	// IsCold reports whether the start's reads wait for the disk. It does not block.
+	IsCold() bool
+}
+
+// Need is the most that a Gather takes of one fleet.
+type Need struct{ Events, Bytes int64 }
+
+// ExpectGather lets the log prepare for a Gather with these needs, by fleet (R4490).
+func (j *Journal) ExpectGather(needs map[string]Need) {
+	if j.log.disk != nil {
+		j.log.disk.ExpectReads(j.ledger.shareOf(needs))
+	}
 }
 
 // Gather reads the events of some sessions, from the batch upTo backwards, and passes each to
@@ -53,7 +74,7 @@ func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damage
 		low, leads := j.index.leadsFor(wants)
 		for len(leads) > 0 {
 			var runs []batchRun
-			runs, leads = lastRuns(leads, reads)
+			runs, leads = lastRuns(leads, reads, j.runNumbers())
 			j.readRuns(ctx, runs)
 			reads = min(2*reads, maxGatherReads)
 			for _, r := range runs {
@@ -70,6 +91,14 @@ func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damage
 			}
 		}
 	}
+}
+
+// runNumbers returns how many batches may share a read.
+func (j *Journal) runNumbers() uint64 {
+	if j.log.disk != nil && j.log.disk.IsCold() {
+		return coldNumbers
+	}
+	return gatherNumbers
 }
 
 // lead is a batch that may have events for some wants.
@@ -91,10 +120,10 @@ type batchRun struct {
 	err     error
 }
 
-// lastRuns takes up to count runs, the last first.
-func lastRuns(leads []lead, count int) (runs []batchRun, _ []lead) {
+// lastRuns takes up to count runs of up to width batches, the last first.
+func lastRuns(leads []lead, count int, width uint64) (runs []batchRun, _ []lead) {
 	for numbers := uint64(0); len(runs) < count && numbers < gatherNumbers; {
-		from, to, rest := lastRun(leads)
+		from, to, rest := lastRun(leads, width)
 		if to == 0 {
 			return runs, nil
 		}
@@ -107,7 +136,7 @@ func lastRuns(leads []lead, count int) (runs []batchRun, _ []lead) {
 
 // lastRun takes the last batches that are still wanted, and close enough to share a read.
 // to is 0 if there are none.
-func lastRun(leads []lead) (from, to uint64, rest []lead) {
+func lastRun(leads []lead, width uint64) (from, to uint64, rest []lead) {
 	for i, l := range slices.Backward(leads) {
 		if !l.isWanted() {
 			if to != 0 && from-l.number > 2 {
@@ -115,7 +144,7 @@ func lastRun(leads []lead) (from, to uint64, rest []lead) {
 			}
 			continue
 		}
-		if to != 0 && (from-l.number > 2 || to-l.number >= gatherNumbers) {
+		if to != 0 && (from-l.number > 2 || to-l.number >= width) {
 			return from, to, leads[:i+1]
 		}
 		from, to = l.number, max(to, l.number)

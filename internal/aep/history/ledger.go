@@ -112,6 +112,26 @@ func (l *ledger) largestLocked() (fleet string, percent int64) {
 	return fleet, 100 * sums[fleet] / max(total, 1)
 }
 
+// shareOf estimates how much of the log some fleets' needs are, from 0 to 1.
+func (l *ledger) shareOf(needs map[string]Need) float64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	held := map[string]int64{}
+	var events, total, needed int64
+	for _, r := range l.runs {
+		events += r.events
+		total += r.bytes
+		for name, bytes := range r.fleets {
+			held[name] += bytes
+		}
+	}
+	eventBytes := total / max(events, 1)
+	for name, need := range needs {
+		needed += min(need.Events*eventBytes, need.Bytes, held[name])
+	}
+	return float64(needed) / float64(max(total, 1))
+}
+
 // earlyTrim describes events that were dropped before their age.
 type earlyTrim struct {
 	events int64

@@ -35,6 +35,8 @@ type refilling struct {
 	// be told that its earlier events are missing, in case they keep it. Under memory pressure,
 	// they may keep these sessions and evict others.
 	evicted []refilled
+	// needs has the most that the refill reads of each fleet.
+	needs map[string]history.Need
 }
 
 type refilled struct {
@@ -48,11 +50,12 @@ type refilled struct {
 // history. It reads only the events that the buffers need, and does not change the summaries
 // (R1609).
 func (k *sink) refill(ctx context.Context, upTo uint64) error {
-	r := refilling{k: k, partial: map[*hub.Fleet]bool{}, forgotten: map[*hub.Fleet]summary.Place{}}
+	r := refilling{k: k, partial: map[*hub.Fleet]bool{}, forgotten: map[*hub.Fleet]summary.Place{}, needs: map[string]history.Need{}}
 	var wants []*history.Want
 	for _, f := range k.s.hub.All() {
 		wants = append(wants, r.wantsOf(k.derived.Fleet(f.Name), upTo)...)
 	}
+	k.j.ExpectGather(r.needs)
 	if err := k.j.Gather(ctx, upTo, wants, r.noteLoss); err != nil {
 		return err
 	}
@@ -99,7 +102,8 @@ func (r *refilling) noteLoss() { r.found = append(r.found, refilled{}) }
 // missing, so that replays report a gap.
 func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 	var writes []summary.LastWrite
-	forgotten, _ := f.Summaries.Each(new(aep.Filter), false, func(w summary.LastWrite) { writes = append(writes, w) })
+	everything := new(aep.Filter)
+	forgotten, _ := f.Summaries.Each(everything, false, func(w summary.LastWrite) { writes = append(writes, w) })
 	slices.SortFunc(writes, func(a, b summary.LastWrite) int { return b.At.Compare(a.At) })
 	bounds := f.Buffers.Config()
 	// The buffers are restored as they were at batch upTo of the history. A session that was
@@ -114,6 +118,7 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 		}
 	}
 	room := cmp.Or(bounds.Bytes, math.MaxInt64)
+	need := history.Need{Bytes: room}
 	for i, w := range writes[:min(len(writes), most)] {
 		extent, _ := f.Summaries.ExtentOf(w.Session)
 		want := &history.Want{Fleet: f.Name, Session: w.Session, Ranges: extent.Ranges}
@@ -121,6 +126,8 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 		if i >= held {
 			left = 1
 		}
+		described, _ := f.Summaries.Description(w.Session, everything)
+		need.Events += int64(min(left, described.EventCount()))
 		want.Take = func(record *history.Record) bool {
 			if room < 0 {
 				r.partial[f] = true
@@ -139,6 +146,7 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 		}
 		wants = append(wants, want)
 	}
+	r.needs[f.Name] = need
 	return wants
 }
 

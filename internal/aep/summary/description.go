@@ -77,6 +77,9 @@ type Description struct {
 	content
 }
 
+// EventCount returns how many events the session has had.
+func (d *Description) EventCount() int { return d.events }
+
 // descriptionOf builds a session's description from its events alone. They must be in order,
 // and there must be at least one. owner may be "".
 func descriptionOf(events []*aep.Event, owner string) Description {

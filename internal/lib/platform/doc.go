@@ -1,5 +1,6 @@
 // Package platform hides the differences between Linux, macOS and Windows: file
-// locks, syncing, rewriting and replacing files, private files, owners, error numbers, console modes,
+// locks, syncing, rewriting and replacing files, read-ahead,
+// private files, owners, error numbers, console modes,
 // priorities, signals, child processes and the identity of other processes and of a
 // socket's owner. The relay's sockets are in engine/netloop.
 //

@@ -1,7 +1,7 @@
 // Package sqldb is the SQLite layer that the stores share. OpenDB opens a file
 // with one writer and a pool of readers. The package also provides migrations,
-// checks for damaged or removed files, checkpoints, a write probe, copies and streams, group
-// commit (Writer) and the errors that callers branch on. No other package imports a SQL
+// checks for damaged or removed files, checkpoints, a write probe, copies and streams, read-ahead,
+// group commit (Writer) and the errors that callers branch on. No other package imports a SQL
 // driver.
 //
 // The only table that it knows is a key-value table, which the store names. It
@@ -10,7 +10,7 @@
 //
 // Thread rule: a Conn, a Turnstile or the write side of a DB belongs to one
 // goroutine at a time. Any goroutine may read a DB, and use the immutable
-// FileGuard and Schema.
+// FileGuard and Schema, or a ReadAhead.
 //
 // Invariants:
 //
@@ -28,4 +28,6 @@
 //     transaction nor discards its WAL until all commits are on the disk (repair.go).
 //   - SQLDB-7: a repair writes only frames whose checksums are right. If one is lost, the DB
 //     copies nothing more to the database, and every transaction fails with ErrWritesLost (loss.go).
+//   - SQLDB-8: a task reads a file ahead at most once, and only after it has waited for the
+//     disk. That releases none of SQLite's locks (readahead.go).
 package sqldb

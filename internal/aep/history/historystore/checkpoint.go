@@ -96,6 +96,7 @@ func (l *Log) items(query string, args ...any) (items []history.Item, err error)
 				return err
 			}
 			items = append(items, it)
+			l.start.Step(context.Background(), len(it.Data))
 			return nil
 		})
 	})

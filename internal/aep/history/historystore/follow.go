@@ -21,6 +21,7 @@ type stretch struct {
 	batches    []batch
 	from, next uint64 // the numbers that it covers
 	last       uint64 // of the log
+	isFirst    bool   // no earlier batch is left
 	drops      *history.Drops
 }
 
@@ -41,6 +42,7 @@ func (l *Log) FollowPast(ctx context.Context, from uint64, deliver func(uint64, 
 			if s, err = l.readFrom(from); err != nil {
 				return err
 			}
+			l.stepFollower(ctx, s)
 		} else {
 			poll.Reset(l.cfg.PollInterval) // its number shows that no other relay has appended
 		}
@@ -83,7 +85,7 @@ func (s stretch) pass(deliver func(uint64, [][]byte) error, hole func(history.Ho
 
 func (l *Log) readFrom(from uint64) (s stretch, err error) {
 	err = l.read(func(c *sqldb.Conn, t *totals) (err error) {
-		s = stretch{from: cmp.Or(from, t.trimmed+1), last: t.last, drops: t.drops()}
+		s = stretch{from: cmp.Or(from, t.trimmed+1), last: t.last, drops: t.drops(), isFirst: from <= t.trimmed+1}
 		switch {
 		case from > t.last+1:
 			return history.ErrReplaced
@@ -98,8 +100,14 @@ func (l *Log) readFrom(from uint64) (s stretch, err error) {
 }
 
 // Read implements history.Log.
-func (l *Log) Read(_ context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
-	return sliceOf(l.read, from, to, maxBytes)
+func (l *Log) Read(ctx context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
+	s, err := sliceOf(l.read, from, to, maxBytes)
+	used := 0
+	for _, b := range s.Batches {
+		used += packedBytes(b.Parts)
+	}
+	l.start.Step(ctx, used)
+	return s, err
 }
 
 func sliceOf(read func(func(*sqldb.Conn, *totals) error) error, from, to uint64, maxBytes int) (s history.Slice, err error) {

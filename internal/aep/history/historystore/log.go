@@ -54,6 +54,7 @@ type Log struct {
 	// Immutable after construction.
 	cfg     Config
 	db      *sqldb.DB
+	start   *sqldb.ReadAhead // ends when a follower has first read the log to its end
 	boot    string
 	wake    chan struct{} // holds one token to wake the background goroutine
 	stop    context.CancelFunc
@@ -97,6 +98,7 @@ func Open(cfg Config) (*Log, error) {
 	l := &Log{cfg: cfg, wake: make(chan struct{}, 1), stopped: make(chan struct{})}
 	l.trimmedAt = cfg.Now() // a crash may have left trimmed rows in the WAL
 	l.latest.Store(&appended{superseded: make(chan struct{})})
+	l.start = sqldb.NewReadAhead(cfg.Path)
 	if err := l.openFile(); err != nil {
 		return nil, fmt.Errorf("open %s: %w", cfg.Path, schema.Explain(err))
 	}

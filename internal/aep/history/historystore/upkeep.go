@@ -76,6 +76,7 @@ func (l *Log) retain(ctx context.Context) error {
 		if err != nil || !due {
 			return err
 		}
+		l.start.Step(ctx, 0) // after a long stop, much of the log may have expired
 		if err := l.write(ctx, func(c *sqldb.Conn, t *totals) error { return l.trim(c, t, max(min(sliceBytes, l.db.Room()), 1)) }); err != nil {
 			return err
 		}
