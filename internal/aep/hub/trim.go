@@ -56,6 +56,22 @@ func (h *Hub) trimBuffers(short bool) (trimmed bool) {
 	return trimmed
 }
 
+// SharedBufferBytes returns the most that the replay buffers of f may hold together with those of
+// the other fleets that share the memory limit (R2793). It is 0 if f does not share it.
+func (h *Hub) SharedBufferBytes(f *Fleet) int64 {
+	if !h.Memory.Limited() || h.hasOwnSize(f) {
+		return 0
+	}
+	return h.Memory.BuffersBeside(0)
+}
+
+// BufferLevel returns the size to which the largest of some buffers must shrink to fit into room.
+// They must exceed it.
+func BufferLevel(sizes []int64, room int64) int64 {
+	level, _ := equalShare(sizes, room)
+	return level
+}
+
 func (h *Hub) hasOwnSize(f *Fleet) bool {
 	return h.OwnBufferBytes || h.Auth.FleetLimits(f.Name).BufferBytes != 0
 }

@@ -36,7 +36,8 @@ type refilling struct {
 	// they may keep these sessions and evict others.
 	evicted []refilled
 	// needs has the most that the refill reads of each fleet.
-	needs map[string]history.Need
+	needs  map[string]history.Need
+	shared sharedRoom
 }
 
 type refilled struct {
@@ -118,6 +119,7 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 		}
 	}
 	room := cmp.Or(bounds.Bytes, math.MaxInt64)
+	r.shared.join(f, r.k.s.hub.SharedBufferBytes(f))
 	need := history.Need{Bytes: room}
 	for i, w := range writes[:min(len(writes), most)] {
 		extent, _ := f.Summaries.ExtentOf(w.Session)
@@ -129,14 +131,16 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 		described, _ := f.Summaries.Description(w.Session, everything)
 		need.Events += int64(min(left, described.EventCount()))
 		want.Take = func(record *history.Record) bool {
-			if room < 0 {
+			if room < 0 || r.partial[f] {
 				r.partial[f] = true
 				return false
 			}
-			room -= r.take(f, record)
+			size := r.take(f, record)
+			room -= size
 			if last := r.found[len(r.found)-1]; i >= held && last.entry != nil && last.entry.Seq > 0 {
 				r.evicted = append(r.evicted, last)
 			}
+			r.share(f, size)
 			// Count only events that were stored in sequence. A resent or late event may not
 			// take a slot in the buffer.
 			if batch := record.After.Batch; batch >= extent.First && extent.InOrder(batch) {

@@ -1,0 +1,45 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
+)
+
+// Covers R4496.
+func TestARefillKeepsToTheSharedRoom(t *testing.T) {
+	const room, entryBytes, newest = 10_000, 100, 1000
+	busy, busier, quiet, own := new(hub.Fleet), new(hub.Fleet), new(hub.Fleet), new(hub.Fleet)
+	r := refilling{partial: map[*hub.Fleet]bool{}}
+	for f, shared := range map[*hub.Fleet]int64{busy: room, busier: room, quiet: room, own: 0} {
+		r.shared.join(f, shared)
+	}
+	every := map[*hub.Fleet]uint64{busier: 1, busy: 2, quiet: 100, own: 1}
+	r.noteLoss()
+	for batch := uint64(newest); batch > 0; batch-- {
+		for _, f := range []*hub.Fleet{busier, busy, quiet, own} {
+			if batch%every[f] == 0 && !r.partial[f] {
+				r.found = append(r.found, refilled{fleet: f, entry: &stream.Entry{SizeBytes: entryBytes}, at: summary.Place{Batch: batch}})
+				r.share(f, entryBytes)
+			}
+		}
+	}
+	counts := map[*hub.Fleet]uint64{}
+	for _, e := range r.found[1:] {
+		if want := newest - counts[e.fleet]*every[e.fleet]; e.at.Batch != want {
+			t.Fatalf("a fleet has kept batch %d in place of %d", e.at.Batch, want)
+		}
+		counts[e.fleet]++
+	}
+	if shared := counts[busy] + counts[busier] + counts[quiet]; shared*entryBytes > room+room/roomSlack {
+		t.Errorf("%d entries exceed the room", shared)
+	}
+	if counts[busy] < 45 || counts[busier] < 45 || !r.partial[busy] || !r.partial[busier] {
+		t.Errorf("the large fleets have %d and %d entries, want their share and a gap", counts[busy], counts[busier])
+	}
+	if counts[quiet] != 10 || counts[own] != newest || r.partial[quiet] || r.partial[own] {
+		t.Errorf("the other fleets have %d and %d entries, want all and no gap", counts[quiet], counts[own])
+	}
+}
