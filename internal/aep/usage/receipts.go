@@ -100,12 +100,16 @@ func (rs *receipts) expire(millis int64) (due bool) {
 	rs.since = millis
 	rs.measured = 0
 	for _, p := range rs.pages {
+		changes := p.changes
 		for session, r := range p.bySession {
 			if r.written.Millis < millis {
 				delete(p.bySession, session)
 				p.changes++
 				due = due || r.written.Batch != 0
 			}
+		}
+		if p.changes != changes && len(p.bySession) == 0 {
+			p.bySession = map[uint64]*receipt{} // a map never shrinks
 		}
 	}
 	return due
