@@ -72,11 +72,15 @@ func (r *resume) widen(before stream.Pos) {
 	}
 }
 
-// locate returns the log position of the peer's last event, or 0 if that is not
-// held, ambiguous or not permitted.
+// locate returns the log position of the peer's last event, or 0 if that is unknown,
+// ambiguous or not permitted.
 func (t *task) locate(last From) stream.Pos {
 	holders := t.holders(last.Session)
 	e := holders[0].Entry(last.Session, last.After)
+	if e == nil && len(holders) == 1 && t.permit == nil {
+		// Otherwise a peer that lacks nothing would get a gap for every expired session.
+		return holders[0].LocateExpired(last.Session, last.After)
+	}
 	if e == nil || len(holders) > 1 || (t.permit != nil && !t.permit.Match(e.Event)) {
 		return 0
 	}

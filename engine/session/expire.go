@@ -66,6 +66,28 @@ func (b *Buffers) ExpiredAt(session string) stream.Sequence {
 	return stream.Sequence{}
 }
 
+// LocateExpired is Locate for the last entry of a session that is remembered as expired.
+// It returns 0 if that entry is not the one at seq, or was also the session's first, which
+// may have been a resent one. Any goroutine.
+func (b *Buffers) LocateExpired(session string, seq stream.Sequence) stream.Pos {
+	sh := b.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if past, _ := sh.evicted.lookup(session); past.locatable && past.highest == seq {
+		return past.written
+	}
+	return 0
+}
+
+// endsAtHighest reports whether the latest write was not the first, and is the only entry at
+// the highest sequence.
+func (s *buffer) endsAtHighest() bool {
+	for earliest := range s.order.equal(s.highest()) {
+		return earliest.entry.Pos() == s.written && s.written != s.created
+	}
+	return false
+}
+
 // ForgetEvicted frees the lists of evicted sessions if no session is held, and all
 // evictions are older than a time. An eviction for room dates from the session's last
 // write, and one by Expire from the time that was passed to it. Any goroutine.

@@ -24,6 +24,8 @@ type eviction struct {
 	written stream.Pos
 	highest stream.Sequence
 	expired bool // it was evicted for its age, not for room
+	// locatable says that written is the position of the entry at highest; see LocateExpired.
+	locatable bool
 }
 
 // lookup returns what is remembered about an evicted session. If the name is unknown,
@@ -44,7 +46,7 @@ func (b *Buffers) rememberLocked(sh *shard, s *buffer, expired bool) {
 	if sh.evicted.young == nil {
 		sh.evicted.young = make(map[string]eviction)
 	}
-	sh.evicted.young[s.name] = eviction{s.written, s.highest(), expired}
+	sh.evicted.young[s.name] = eviction{s.written, s.highest(), expired, expired && s.endsAtHighest()}
 	b.evictedAt = max(b.evictedAt, s.millis)
 	sh.lost = max(sh.lost, s.written)
 	b.young++

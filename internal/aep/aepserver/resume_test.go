@@ -2,6 +2,7 @@ package aepserver_test
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -98,4 +99,24 @@ func TestResentEventIsNoPlaceInLog(t *testing.T) {
 	r.Reconnect("", "a:0:7").WantOutline("the resent event", "b0 a7 b1 a8 b2")
 	r.Reconnect("", "a:0:8").WantOutline("a later event", "b2")
 	r.Reconnect(`filter={"session":"a"}`, "a:0:7").WantOutline("no other session to miss", "a8")
+}
+
+// Covers R4523.
+func TestResumeAfterTheLastEventOfAnExpiredSession(t *testing.T) {
+	f := func(published, id, want string) {
+		t.Helper()
+		r := aeptest.NewRig(t, 64<<20)
+		r.Publish(published)
+		for _, name := range []string{"a", "b"} {
+			r.Config.Buffers.Expire(name, math.MaxInt64, func() bool { return true })
+		}
+		turnLog(r)
+		r.Reconnect("", id).WantOutline(published+" after "+id, want)
+	}
+	f("a0 c0 b0 a1 b1 c1", "b:0:1", "c1 z0")
+	f("a0 c0 b0 b1 a1 c1", "b:0:1", "[replay-exhausted a 0:2] c1 z0")
+	f("b0 c0 b1", "b:0:0", "[replay-exhausted b 0:2] c0 z0")
+	f("b0 b1 c0 b1", "b:0:1", "c0 z0") // its last write was a duplicate
+	f("b1 c0 b0", "b:0:1", "c0 z0")    // or out of order
+	f("c0 b5", "b:0:5", "c0 z0")       // or may have been resent
 }
