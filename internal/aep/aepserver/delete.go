@@ -89,9 +89,11 @@ func (s *Surface) parseDeletion(x *serve.Exchange, g *auth.Grant) *deletion {
 	name, _ := http1.QueryValue(x.Head.RawQuery, "session")
 	fleetName, _ := http1.QueryValue(x.Head.RawQuery, "fleet")
 	fleetName = cmp.Or(fleetName, g.Fleet)
-	switch f, reason := s.hub.Find(fleetName), s.deletionRefusal(x.Head, g, fleetName, name); {
-	case reason != "":
+	if reason := s.deletionRefusal(x.Head, g, fleetName, name); reason != "" {
 		forbid(x, -1, reason)
+		return nil
+	}
+	switch f := s.hub.Recall(strings.Clone(fleetName)); {
 	case name == "" || len(name) > maxDeletedNameBytes:
 		respond(x, 400, textCORSFields,
 			fmt.Appendf(nil, "the query parameter session must have 1 to %d bytes (fixed limit)\n", maxDeletedNameBytes))

@@ -72,3 +72,10 @@ func TestDeletionFindsACatalogedSummary(t *testing.T) {
 		f("session=s&fleet=blue", `"found":false`)
 	})
 }
+
+// Covers R820, R4508.
+func TestDeletionInARetiredFleetSucceeds(t *testing.T) {
+	r := aeptest.NewQueryRig(t)
+	r.Hub.KeepName("old", 0)
+	r.Delete("session=s&fleet=old").WantResponse(" 200 ", `"fleet":"old","found":false`)
+}

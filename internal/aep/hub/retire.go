@@ -242,6 +242,17 @@ func (h *Hub) Trace(name string) (f *Fleet, firstStored int64, isKnown bool) {
 	return nil, left.firstStored, isKnown
 }
 
+// Recall is Find, but gives a new Fleet without a place to a fleet of which only the name is
+// left. Any goroutine.
+func (h *Hub) Recall(name string) *Fleet {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if _, isKnown := h.retired[name]; isKnown {
+		return h.addLocked(name, h.buffersFor(name))
+	}
+	return h.Find(name)
+}
+
 // resetRemains does for the retired fleets what dropSessions does for the others.
 func (h *Hub) resetRemains() {
 	h.mu.Lock()
