@@ -12,8 +12,10 @@ var derivedTrials = []trial{
 		},
 	}},
 	{"internal/aep/usage", "^Test", map[string][]mutation{
-		"internal/aep/usage/storage.go": {
+		"internal/aep/usage/load.go": {
 			{"older extent", "«x.through > s.through»", "true"},
+		},
+		"internal/aep/usage/storage.go": {
 			{"day that has changed since its save", "|| «!bytes.Equal(a, b)»", "false"},
 		},
 		"internal/aep/usage/fleettotals.go": {
