@@ -36,6 +36,7 @@ func (s *Queries) Usage(queue *Queue, g *auth.Grant, fleet string, q breakdown.Q
 	fleets := slices.SortedFunc(slices.Values(s.hub.FleetsOf(g)), func(a, b *hub.Fleet) int { return strings.Compare(a.Name, b.Name) })
 	s.InTurn(queue, func() {
 		b := breakdown.NewBuilder(q, queue.turn.Yield)
+		b.MakeRoom = s.hub.Memory.MakeRoom
 		first, last := q.UTCDays()
 		var totals []*usage.FleetTotals
 		for _, f := range fleets {

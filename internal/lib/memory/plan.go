@@ -1,5 +1,7 @@
 package memory
 
+import "runtime/debug"
+
 const (
 	mebibyte = 1 << 20
 
@@ -75,3 +77,12 @@ func (p Plan) BuffersBeside(state int64) int64 {
 }
 
 func (p Plan) leastBuffers() int64 { return p.Buffers / 8 }
+
+// MakeRoom precedes one allocation of so many bytes, and collects the garbage if that is large.
+// Garbage normally fills the room, and Go collects only after an allocation, so a large one could
+// pass the limit although all that is in use fits. It blocks, so loops must not call it.
+func (p Plan) MakeRoom(bytes int64) {
+	if p.Limited() && bytes > (p.Limit-p.Room)/8 {
+		debug.FreeOSMemory()
+	}
+}

@@ -17,21 +17,33 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
-// So many fleets' totals of agedDays nearly fill their part of limitBytes.
 const (
-	agedFleets = 200
-	agedDays   = 390
-	agedLines  = 6
+	agedDays  = 390
+	agedLines = 6
 )
 
-// agedTotals returns a fleet's totals, in which three people have used two models on each day.
-func agedTotals(fleet int) *usage.NodeTotals {
+// age describes totals that nearly fill their part of limitBytes.
+type age struct {
+	fleets  int
+	padding string // of each name
+}
+
+var (
+	manyDays  = age{fleets: 200}
+	longNames = age{fleets: 64, padding: strings.Repeat("x", 80)} // so a report has nearly its largest size
+)
+
+// totals returns a fleet's totals, in which three people have used two models on each day.
+func (a age) totals(fleet int) *usage.NodeTotals {
 	now := time.Now()
 	s := usage.NewNodeTotals(400, now)
 	for day := range agedDays {
 		for line := range agedLines {
 			names := usage.Names{
 				fmt.Sprint("project-", line/2), fmt.Sprint("firstname.lastname-", line/2), "claude-code", fmt.Sprint("a-large-model-", line%2), "USD",
+			}
+			for i := range usage.Currency {
+				names[i] += a.padding
 			}
 			at := usage.TimedPlace{Batch: 1, Index: uint32(line), Millis: now.AddDate(0, 0, day-agedDays).UnixMilli()}
 			amounts := usage.Amounts{Input: 50_000, Output: 300, Priced: 50_300, Cost: usage.CostUnits / 4}
@@ -42,28 +54,28 @@ func agedTotals(fleet int) *usage.NodeTotals {
 	return s
 }
 
-// agedFile stores the totals in history.db, and returns the setting for it.
-func agedFile(t *testing.T, data string) string {
+// inFile stores the totals in history.db, and returns the setting for it.
+func (a age) inFile(t *testing.T, data string) string {
 	log, err := historystore.Open(historystore.Config{Path: filepath.Join(data, historystore.FileName), MaxBytes: 1 << 30, NoSync: true})
 	fixture.NoError(t, err)
 	fixture.NoError(t, log.Clear(t.Context(), 1))
-	for fleet := range agedFleets {
-		fixture.NoError(t, log.Save(t.Context(), history.Part{CheckpointID: 1, Items: agedTotals(fleet).Items(true)}))
+	for fleet := range a.fleets {
+		fixture.NoError(t, log.Save(t.Context(), history.Part{CheckpointID: 1, Items: a.totals(fleet).Items(true)}))
 	}
 	fixture.NoError(t, log.Close())
 	return "SLUICE_CLUSTER="
 }
 
-// agedCluster stores the totals in a cluster's bucket, and returns the setting for it.
-func agedCluster(t *testing.T, _ string) string {
+// inCluster stores the totals in a cluster's bucket, and returns the setting for it.
+func (a age) inCluster(t *testing.T, _ string) string {
 	url := natstest.Start(t, 1).URL()
 	log, err := cluster.Open(t.Context(), cluster.Config{URL: url})
 	fixture.NoError(t, err)
 	defer log.Close()
 	_, _, err = log.Bucket().Read(t.Context())
 	fixture.NoError(t, err)
-	for fleet := range agedFleets {
-		fixture.NoError(t, agedTotals(fleet).Push(usage.Progress{}, true, func(it history.Item) error {
+	for fleet := range a.fleets {
+		fixture.NoError(t, a.totals(fleet).Push(usage.Progress{}, true, func(it history.Item) error {
 			return log.Bucket().Write(t.Context(), it)
 		}))
 	}
@@ -73,31 +85,32 @@ func agedCluster(t *testing.T, _ string) string {
 // R4480
 func TestARelayLoadsWhatItHeld(t *testing.T) {
 	slow.Only(t)
-	f := func(name string, age func(t *testing.T, data string) string) {
+	f := func(name string, a age, store func(age, *testing.T, string) string) {
 		t.Run(name, func(t *testing.T) {
 			newGroup(t, limitBytes) // skips before the long part
 			data := t.TempDir()
-			env := []string{age(t, data), "SLUICE_HISTORY=1GiB", "SLUICE_HISTORY_SYNC=off", accessOfFleets(t, agedFleets)}
+			env := []string{store(a, t, data), "SLUICE_HISTORY=1GiB", "SLUICE_HISTORY_SYNC=off", accessOfFleets(t, a.fleets)}
 			r := startIn(t, data, env...)
 			r.logPeak("the first start")
-			r.fillSummariesAndBuffers()
+			r.fillSummariesAndBuffers(a)
 			r.logPeak("filling it")
 			r.Kill()
 
 			r = startIn(t, data, env...)
 			r.logPeak("a start after a kill")
-			r.wantAgedReport()
+			r.wantAgedReport(a)
 			r.logPeak("a report")
 			fixture.NoError(t, r.Stop())
 
 			r = startIn(t, data, env...)
 			r.logPeak("a start after a stop")
-			r.wantAgedReport()
+			r.wantAgedReport(a)
 			r.checkRecovery()
 		})
 	}
-	f("SQLite", agedFile)
-	f("cluster", agedCluster)
+	f("SQLite", manyDays, age.inFile)
+	f("long names", longNames, age.inFile)
+	f("cluster", manyDays, age.inCluster)
 }
 
 func (r *relay) logPeak(after string) {
@@ -108,17 +121,17 @@ func (r *relay) logPeak(after string) {
 }
 
 // fillSummariesAndBuffers posts more of both than their parts of the limit hold.
-func (r *relay) fillSummariesAndBuffers() {
-	for n := range agedFleets {
-		for _, body := range []string{newSessions(0, 200, "session.started", `{}`), r.batch("large", 20, 10<<10)} {
+func (r *relay) fillSummariesAndBuffers(a age) {
+	for n := range a.fleets {
+		for _, body := range []string{newSessions(0, 40_000/a.fleets, "session.started", `{}`), r.batch("large", 4000/a.fleets, 10<<10)} {
 			r.await("events are accepted", func() bool { return r.post(tokenOfFleet(n), body) == 202 })
 		}
 	}
 }
 
 // wantAgedReport asks for a report of all fleets that has as many rows as a report can.
-func (r *relay) wantAgedReport() {
-	want := fmt.Sprintf(`"total":{"input_tokens":%d,`, int64(agedFleets*agedDays*agedLines*50_000))
+func (r *relay) wantAgedReport(a age) {
+	want := fmt.Sprintf(`"total":{"input_tokens":%d,`, int64(a.fleets)*agedDays*agedLines*50_000)
 	r.await("the report has all totals", func() bool {
 		c, err := relaytest.Dial(r.Addr)
 		if err != nil {

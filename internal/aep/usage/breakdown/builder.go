@@ -23,6 +23,9 @@ const (
 // A report can have many rows, so it keeps them as small groups with numbers for names, and
 // makes each [Row] only while it is written.
 type Builder struct {
+	// MakeRoom, if set, is told about how many bytes the text will take, before they are allocated.
+	MakeRoom func(bytes int64)
+
 	query  Query
 	pause  func()
 	wanted [columnCount]bool
@@ -171,6 +174,9 @@ func (b *Builder) Text(completeSince time.Time, outdated string) []byte {
 	b.byKey, b.ids = nil, nil // the text needs their memory
 	b.groups = slices.DeleteFunc(b.groups, func(g *group) bool { return len(g.amounts) == 0 })
 	b.sortGroups()
+	if b.MakeRoom != nil {
+		b.MakeRoom(int64(max(rowBytes, len(b.groups)*b.paddedBytes())))
+	}
 	a := &Answer{
 		Since:         b.query.Since.String(),
 		Until:         b.query.Until.String(),

@@ -24,7 +24,7 @@ func cell(name string) string { return formula.ReplaceAllString(plain(name), "$1
 // These columns come last, and only in an answer that needs them (R2644).
 func (a *Answer) csv(rows iter.Seq[Row], rowBytes int) []byte {
 	var out bytes.Buffer
-	out.Grow(rowBytes) // a row is nearly always shorter than as JSON
+	out.Grow(rowBytes)       // a row is nearly always shorter than as JSON
 	w := csv.NewWriter(&out) // writing into memory does not fail
 	currencies := a.currencies()
 	_ = w.Write(a.csvHead(currencies))

@@ -85,10 +85,7 @@ func (b *Builder) addFolded(limit int, key groupKey, currency string, amounts us
 // on its numbers. It returns the size of all rows as JSON.
 func (b *Builder) foldBeyondSize() (rowBytes int) {
 	room := b.query.maxBytes
-	padded := 0
-	if b.query.Format == Table {
-		padded = b.widestLine()
-	}
+	padded := b.paddedBytes()
 	for _, g := range b.groups {
 		b.pause()
 		if len(g.amounts) == 0 || g.key == b.restOf(g.key) {
@@ -119,8 +116,12 @@ func (b *Builder) sizeOf(g *group) int {
 	return len(text) + len(",")
 }
 
-// widestLine estimates a line of a table, in which one long name widens all rows.
-func (b *Builder) widestLine() int {
+// paddedBytes estimates a line of a table, in which one long name widens all rows. It is 0 for
+// the other formats.
+func (b *Builder) paddedBytes() int {
+	if b.query.Format != Table {
+		return 0
+	}
 	const numberBytes = len("  1,000,000,000,000")
 	var widths [columnCount]int
 	for _, g := range b.groups {

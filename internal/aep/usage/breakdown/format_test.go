@@ -22,8 +22,11 @@ func TestAReportGetsItsRoomAtOnce(t *testing.T) {
 				names := usage.Names{usage.Project: fmt.Sprintf("prøject-%0100d", i)}
 				b.Add("f", usage.Total{Day: usage.DayOf(now.UnixMilli()), Names: names, Amounts: usage.Amounts{Input: 1}})
 			}
-			if text := b.Text(now, ""); cap(text) > len(text)*21/20 {
-				t.Errorf("%d rows as %s: %d bytes in a buffer of %d", rows, format, len(text), cap(text))
+			var announced int
+			b.MakeRoom = func(bytes int64) { announced = int(bytes) }
+			text := b.Text(now, "")
+			if cap(text) > len(text)*21/20 || announced < len(text)*19/20 {
+				t.Errorf("%d rows as %s: %d bytes in a buffer of %d, announced as %d", rows, format, len(text), cap(text), announced)
 			}
 		}
 	}
