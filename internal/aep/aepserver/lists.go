@@ -152,6 +152,8 @@ func (s *Surface) answerQuery(x *serve.Exchange, queue *listing.Queue, contentTy
 		unavailable(x, "shutting down")
 	case errors.As(err, new(invalidQuery)):
 		respond(x, 400, textCORSFields, []byte(err.Error()+"\n"))
+	case errors.Is(err, listing.ErrReportTooLarge):
+		unavailable(x, err.Error())
 	case err != nil:
 		unavailable(x, "cannot read the history: "+err.Error())
 	case body == nil:

@@ -41,6 +41,6 @@ func (s *Surface) getUsage(x *serve.Exchange, g *auth.Grant) {
 		if err != nil {
 			return nil, invalidQuery{err}
 		}
-		return s.queries.Usage(queue, g, fleet, q, s.outage().Outdated), nil
+		return s.queries.Usage(queue, g, fleet, q, s.outage().Outdated)
 	})
 }

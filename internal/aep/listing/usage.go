@@ -28,8 +28,12 @@ func MayReadUsage(g *auth.Grant, fleet string) error {
 	return nil
 }
 
+// ErrReportTooLarge means that writing a report could get the relay killed (R4483).
+var ErrReportTooLarge = errors.New("this report does not fit into the relay's memory limit (SLUICE_MEMORY_LIMIT); " +
+	"ask for fewer days or columns, or for one fleet")
+
 // Usage returns the body of GET /usage, for all fleets that g sees or for the named one.
-func (s *Queries) Usage(queue *Queue, g *auth.Grant, fleet string, q breakdown.Query, outdated string) (body []byte) {
+func (s *Queries) Usage(queue *Queue, g *auth.Grant, fleet string, q breakdown.Query, outdated string) (body []byte, err error) {
 	// Sort the fleets by name, so that all nodes give the same report. Each node learns of fleets
 	// in its own order, and the order decides which of the report's groups are merged into the
 	// catch-all group "other" when there are too many.
@@ -47,6 +51,9 @@ func (s *Queries) Usage(queue *Queue, g *auth.Grant, fleet string, q breakdown.Q
 			f.Usage.Each(first, last, func(t usage.Total) { b.Add(f.Name, t) })
 		}
 		body = b.Text(s.hub.Usage.CompleteSince(totals...), outdated)
+		if body == nil {
+			err = ErrReportTooLarge
+		}
 	})
-	return body
+	return body, err
 }

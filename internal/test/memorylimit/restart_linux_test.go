@@ -82,7 +82,7 @@ func (a age) inCluster(t *testing.T, _ string) string {
 	return "SLUICE_CLUSTER=" + url
 }
 
-// R4480
+// R4480, R4483
 func TestARelayLoadsWhatItHeld(t *testing.T) {
 	slow.Only(t)
 	f := func(name string, a age, store func(age, *testing.T, string) string) {
@@ -132,16 +132,23 @@ func (r *relay) fillSummariesAndBuffers(a age) {
 // wantAgedReport asks for a report of all fleets that has as many rows as a report can.
 func (r *relay) wantAgedReport(a age) {
 	want := fmt.Sprintf(`"total":{"input_tokens":%d,`, int64(a.fleets)*agedDays*agedLines*50_000)
+	target := "/usage?since=400d&by=day,fleet,project,person,agent,model&large=1"
 	r.await("the report has all totals", func() bool {
 		c, err := relaytest.Dial(r.Addr)
 		if err != nil {
 			return false
 		}
 		defer c.Close()
-		const target = "/usage?since=400d&by=day,fleet,project,person,agent,model&large=1"
 		_ = c.SendString("GET " + target + " HTTP/1.1\r\nHost: relay\r\nAuthorization: Bearer " + token + "\r\n\r\n") // the read fails too
 		res, err := c.ReadResponse("GET", patience)
-		if err != nil || res.Status == 503 {
+		if err != nil {
+			return false
+		}
+		if res.Status == 503 {
+			if a == longNames && strings.Contains(string(res.Body), "this report does not fit") {
+				r.t.Log("the largest report is refused")
+				target = "/usage?since=400d&by=day,fleet&large=1"
+			}
 			return false
 		}
 		if body := string(res.Body); !strings.Contains(body, want) {

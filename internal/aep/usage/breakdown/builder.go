@@ -24,7 +24,8 @@ const (
 // makes each [Row] only while it is written.
 type Builder struct {
 	// MakeRoom, if set, is told about how many bytes the text will take, before they are allocated.
-	MakeRoom func(bytes int64)
+	// It reports whether they fit.
+	MakeRoom func(bytes int64) bool
 
 	query  Query
 	pause  func()
@@ -168,14 +169,15 @@ func (b *Builder) groupOf(key groupKey) *group {
 	return g
 }
 
-// Text returns the answer in the query's format, and ends the builder's use.
+// Text returns the answer in the query's format, and ends the builder's use. It returns nil if
+// MakeRoom finds no room.
 func (b *Builder) Text(completeSince time.Time, outdated string) []byte {
 	rowBytes := b.foldBeyondSize()
 	b.byKey, b.ids = nil, nil // the text needs their memory
 	b.groups = slices.DeleteFunc(b.groups, func(g *group) bool { return len(g.amounts) == 0 })
 	b.sortGroups()
-	if b.MakeRoom != nil {
-		b.MakeRoom(int64(max(rowBytes, len(b.groups)*b.paddedBytes())))
+	if b.MakeRoom != nil && !b.MakeRoom(int64(max(rowBytes, len(b.groups)*b.paddedBytes()))) {
+		return nil
 	}
 	a := &Answer{
 		Since:         b.query.Since.String(),

@@ -23,7 +23,10 @@ func TestAReportGetsItsRoomAtOnce(t *testing.T) {
 				b.Add("f", usage.Total{Day: usage.DayOf(now.UnixMilli()), Names: names, Amounts: usage.Amounts{Input: 1}})
 			}
 			var announced int
-			b.MakeRoom = func(bytes int64) { announced = int(bytes) }
+			b.MakeRoom = func(bytes int64) bool {
+				announced = int(bytes)
+				return true
+			}
 			text := b.Text(now, "")
 			if cap(text) > len(text)*21/20 || announced < len(text)*19/20 {
 				t.Errorf("%d rows as %s: %d bytes in a buffer of %d, announced as %d", rows, format, len(text), cap(text), announced)
