@@ -141,13 +141,14 @@ func (f *Fleet) TakePlace() {
 // StoredFleet returns the named fleet, creating it if necessary, for a name that comes from
 // the history or from another node. Unlike Fleet, it ignores max_fleets, and the fleet does
 // not count towards that limit, because the history also names fleets that are long gone.
+// Nor does the call count as a use of the fleet (R4506).
 func (h *Hub) StoredFleet(name string) *Fleet {
-	if f := h.Find(name); f != nil && f.NoteUse() {
+	if f := h.Find(name); f != nil && f.noteLookup() {
 		return f
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if f := h.Find(name); f != nil && f.NoteUse() {
+	if f := h.Find(name); f != nil && f.noteLookup() {
 		return f
 	}
 	return h.addLocked(name, h.buffersFor(name))

@@ -18,7 +18,7 @@ import (
 // costs after a restart.
 //
 // Retiring must not take a Fleet from somebody who has just looked it up. Each lookup therefore
-// marks the Fleet as used, which costs one atomic load unless it is the first since the last
+// marks the Fleet, which costs one atomic load unless it is the first since the last
 // survey. A survey clears the mark, and Retire fails if the mark is back (HUB-7).
 
 // maxRetiredNames bounds the fleets of which only the name is left. It equals the bound on
@@ -27,9 +27,10 @@ const maxRetiredNames = 100_000
 
 // The values of Fleet.use.
 const (
-	used    = iota // since the last survey
-	unused         // since the last survey
-	retired        // it has left the hub; final
+	used     = iota // since the last survey
+	lookedUp        // since then, but only for the relay's own work, which does not prolong its life
+	unused          // since the last survey
+	retired         // it has left the hub; final
 )
 
 // remains is what a later Fleet of the same name inherits from a retired one.
@@ -52,13 +53,21 @@ type Departed struct {
 func (f *Fleet) NoteUse() bool {
 	for {
 		state := f.use.Load()
-		if state != unused {
+		if state == used || state == retired {
 			return state == used
 		}
-		if f.use.CompareAndSwap(unused, used) {
+		if f.use.CompareAndSwap(state, used) {
 			return true
 		}
 	}
+}
+
+// noteLookup is NoteUse, but postpones the retirement only by one survey.
+func (f *Fleet) noteLookup() bool {
+	if f.use.Load() == unused {
+		f.use.CompareAndSwap(unused, lookedUp)
+	}
+	return f.use.Load() != retired
 }
 
 // IsUnused reports whether nobody has used f since the last survey.
@@ -102,9 +111,11 @@ func (h *Hub) Survey(now time.Time, quiet time.Duration) (departed []Departed) {
 	h.lastUses = map[string]time.Time{}
 	for name, f := range fleets {
 		isUsed, hasSeries := counted[name]
-		if f != nil && f.use.CompareAndSwap(used, unused) {
-			isUsed = true
+		mark := int32(unused)
+		if f != nil {
+			mark = f.use.Swap(unused) // it is not retired, since only our caller does that
 		}
+		isUsed = isUsed || mark == used
 		if hasSeries || f.placed.Load() {
 			last, isKnown := earlier[name]
 			if isUsed || !isKnown {
@@ -113,7 +124,7 @@ func (h *Hub) Survey(now time.Time, quiet time.Duration) (departed []Departed) {
 			h.lastUses[name] = last
 			isUsed = isUsed || now.Sub(last) < quiet
 		}
-		if !isUsed && !named[name] {
+		if !isUsed && mark == unused && !named[name] {
 			departed = append(departed, Departed{Name: name, Fleet: f})
 		}
 	}

@@ -168,6 +168,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			// fleets that have departed, and if those counted, new fleets would be refused.
 			// So a fleet counts only once it has a record or a client.
 			f.TakePlace()
+			f.NoteUse()
 			if r.Parsed == nil && !k.s.restoring.Load() {
 				// The record comes from another node, so it has bypassed this node's flow
 				// control. But it uses this node's loops, so flow control must count this fleet
