@@ -2,6 +2,8 @@ package memorylimit
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,7 +15,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/natstest"
-	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
@@ -134,26 +135,35 @@ func (r *relay) wantAgedReport(a age) {
 	want := fmt.Sprintf(`"total":{"input_tokens":%d,`, int64(a.fleets)*agedDays*agedLines*50_000)
 	target := "/usage?since=400d&by=day,fleet,project,person,agent,model&large=1"
 	r.await("the report has all totals", func() bool {
-		c, err := relaytest.Dial(r.Addr)
-		if err != nil {
+		status, body := r.getLarge(target)
+		switch {
+		case a == longNames && strings.Contains(body, "this report does not fit"):
+			r.t.Log("the largest report is refused")
+			target = "/usage?since=400d&by=day,fleet&large=1"
 			return false
-		}
-		defer c.Close()
-		_ = c.SendString("GET " + target + " HTTP/1.1\r\nHost: relay\r\nAuthorization: Bearer " + token + "\r\n\r\n") // the read fails too
-		res, err := c.ReadResponse("GET", patience)
-		if err != nil {
+		case status == 0 || strings.Contains(body, "memory is short"):
 			return false
-		}
-		if res.Status == 503 {
-			if a == longNames && strings.Contains(string(res.Body), "this report does not fit") {
-				r.t.Log("the largest report is refused")
-				target = "/usage?since=400d&by=day,fleet&large=1"
-			}
-			return false
-		}
-		if body := string(res.Body); !strings.Contains(body, want) {
-			r.t.Fatalf("the report lacks %s: %d %s", want, res.Status, body[max(len(body)-500, 0):])
+		case !strings.Contains(body, want):
+			r.t.Fatalf("the report lacks %s: %d %s", want, status, body[max(len(body)-500, 0):])
 		}
 		return true
 	})
+}
+
+// getLarge is get for an answer of any size.
+func (r *relay) getLarge(target string) (status int, body string) {
+	req, err := http.NewRequestWithContext(r.t.Context(), http.MethodGet, "http://"+r.Addr+target, nil)
+	fixture.NoError(r.t, err)
+	req.Header.Set("Authorization", "Bearer "+token)
+	req.Close = true
+	res, err := (&http.Client{Timeout: patience}).Do(req)
+	if err != nil {
+		return 0, ""
+	}
+	defer res.Body.Close()
+	data, err := io.ReadAll(res.Body)
+	if err != nil {
+		return 0, ""
+	}
+	return res.StatusCode, string(data)
 }
