@@ -45,6 +45,7 @@ type refilled struct {
 	entry *stream.Entry
 	key   session.Key
 	at    summary.Place
+	rank  int // of its session in the fleet; 0 is the most recently written
 }
 
 // refill restores the session buffers to what they held when upTo was the last batch of the
@@ -131,11 +132,11 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 		described, _ := f.Summaries.Description(w.Session, everything)
 		need.Events += int64(min(left, described.EventCount()))
 		want.Take = func(record *history.Record) bool {
-			if room < 0 || r.partial[f] {
+			if room < 0 || r.shared.isCut(f, i) {
 				r.partial[f] = true
 				return false
 			}
-			size := r.take(f, record)
+			size := r.take(f, record, i)
 			room -= size
 			if last := r.found[len(r.found)-1]; i >= held && last.entry != nil && last.entry.Seq > 0 {
 				r.evicted = append(r.evicted, last)
@@ -162,7 +163,7 @@ func later(a, b summary.Place) summary.Place {
 }
 
 // take keeps a record, and returns the size of its entry.
-func (r *refilling) take(f *hub.Fleet, record *history.Record) int64 {
+func (r *refilling) take(f *hub.Fleet, record *history.Record, rank int) int64 {
 	f.TakePlace()
 	ev, err := entry.ParseRecord(&r.k.scanner, record)
 	if err != nil {
@@ -171,7 +172,7 @@ func (r *refilling) take(f *hub.Fleet, record *history.Record) int64 {
 		return 0
 	}
 	e, key := f.Key.StoredEntry(ev, record)
-	r.found = append(r.found, refilled{f, e, key, summary.PlaceOf(record.After)})
+	r.found = append(r.found, refilled{f, e, key, summary.PlaceOf(record.After), rank})
 	return int64(e.SizeBytes)
 }
 

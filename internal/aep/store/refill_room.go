@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -17,6 +18,7 @@ const roomSlack = 4
 type sharedRoom struct {
 	room, total int64
 	sizes       map[*hub.Fleet]int64
+	cutRanks    map[*hub.Fleet]int // the rank of the most recent session that has lost entries
 }
 
 // join adds a fleet, unless room is 0.
@@ -26,13 +28,20 @@ func (s *sharedRoom) join(f *hub.Fleet, room int64) {
 	}
 	if s.sizes == nil {
 		s.sizes = map[*hub.Fleet]int64{}
+		s.cutRanks = map[*hub.Fleet]int{}
 	}
 	s.room = room
 	s.sizes[f] = 0
 }
 
-// share counts an entry that was found. If the room is exceeded, the largest fleets lose their
-// oldest entries, and take no more: the level at which all fleets fit can only fall.
+// isCut reports whether a fleet's session of some rank takes no more entries. That is final,
+// because the level at which all fleets fit can only fall.
+func (s *sharedRoom) isCut(f *hub.Fleet, rank int) bool {
+	first, ok := s.cutRanks[f]
+	return ok && rank >= first
+}
+
+// share counts an entry that was found, and cuts the largest fleets if the room is exceeded.
 func (r *refilling) share(f *hub.Fleet, size int64) {
 	s := &r.shared
 	if _, shares := s.sizes[f]; !shares {
@@ -40,25 +49,35 @@ func (r *refilling) share(f *hub.Fleet, size int64) {
 	}
 	s.sizes[f] += size
 	s.total += size
-	if s.total <= s.room+s.room/roomSlack {
-		return
+	if s.total > s.room+s.room/roomSlack {
+		r.cutTo(hub.BufferLevel(slices.Collect(maps.Values(s.sizes)), s.room))
 	}
-	level := hub.BufferLevel(slices.Collect(maps.Values(s.sizes)), s.room)
-	walked := map[*hub.Fleet]int64{}
-	cut := map[*stream.Entry]bool{}
-	r.found = slices.DeleteFunc(r.found, func(e refilled) bool {
-		if _, shares := s.sizes[e.fleet]; !shares {
-			return false
+}
+
+// cutTo drops what the sharing fleets have found beyond a size. Like the hub's trim, it takes
+// from the least recently written sessions (R175), so a session that is still in use keeps even
+// its old entries.
+func (r *refilling) cutTo(level int64) {
+	s := &r.shared
+	var ranked []refilled
+	for _, e := range r.found {
+		if s.sizes[e.fleet] > level {
+			ranked = append(ranked, e)
 		}
-		walked[e.fleet] += int64(e.entry.SizeBytes)
-		if walked[e.fleet] <= level {
-			return false
+	}
+	slices.SortStableFunc(ranked, func(a, b refilled) int { return cmp.Compare(a.rank, b.rank) })
+	cut := map[*stream.Entry]bool{}
+	for _, e := range slices.Backward(ranked) {
+		if s.sizes[e.fleet] <= level {
+			continue
 		}
 		cut[e.entry] = true
 		r.partial[e.fleet] = true
+		s.cutRanks[e.fleet] = e.rank
 		s.sizes[e.fleet] -= int64(e.entry.SizeBytes)
 		s.total -= int64(e.entry.SizeBytes)
-		return true
-	})
-	r.evicted = slices.DeleteFunc(r.evicted, func(e refilled) bool { return cut[e.entry] })
+	}
+	isCut := func(e refilled) bool { return cut[e.entry] }
+	r.found = slices.DeleteFunc(r.found, isCut)
+	r.evicted = slices.DeleteFunc(r.evicted, isCut)
 }

@@ -20,7 +20,7 @@ func TestARefillKeepsToTheSharedRoom(t *testing.T) {
 	r.noteLoss()
 	for batch := uint64(newest); batch > 0; batch-- {
 		for _, f := range []*hub.Fleet{busier, busy, quiet, own} {
-			if batch%every[f] == 0 && !r.partial[f] {
+			if batch%every[f] == 0 && !r.shared.isCut(f, 0) {
 				r.found = append(r.found, refilled{fleet: f, entry: &stream.Entry{SizeBytes: entryBytes}, at: summary.Place{Batch: batch}})
 				r.share(f, entryBytes)
 			}
@@ -41,5 +41,32 @@ func TestARefillKeepsToTheSharedRoom(t *testing.T) {
 	}
 	if counts[quiet] != 10 || counts[own] != newest || r.partial[quiet] || r.partial[own] {
 		t.Errorf("the other fleets have %d and %d entries, want all and no gap", counts[quiet], counts[own])
+	}
+}
+
+// Covers R4496.
+func TestARefillKeepsAllOfASessionThatIsStillInUse(t *testing.T) {
+	const room, entryBytes, batches = 10_000, 100, 50
+	f := new(hub.Fleet)
+	r := refilling{partial: map[*hub.Fleet]bool{}}
+	r.shared.join(f, room)
+	take := func(rank int) {
+		if !r.shared.isCut(f, rank) {
+			r.found = append(r.found, refilled{fleet: f, entry: &stream.Entry{SizeBytes: entryBytes}, rank: rank})
+			r.share(f, entryBytes)
+		}
+	}
+	for batch := range batches { // each has an entry of the lasting session, and a whole short one
+		take(0)
+		for range 10 {
+			take(1 + batch)
+		}
+	}
+	counts := map[int]int{}
+	for _, e := range r.found {
+		counts[e.rank]++
+	}
+	if counts[0] != batches || counts[1] != 10 || len(r.found)*entryBytes > room+room/roomSlack || !r.partial[f] {
+		t.Errorf("the sessions have %v entries by rank, want all of the most recent ones within the room, and a gap", counts)
 	}
 }
