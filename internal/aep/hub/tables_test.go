@@ -272,3 +272,19 @@ func TestAHeldFleetKeepsHalfOfItsMarginForQuestions(t *testing.T) {
 		}
 	}
 }
+
+// Covers R4496.
+func TestTheRoomOfARefillYieldsToTotalsThatWereJustLoaded(t *testing.T) {
+	h, fleets, _ := limitedHub(1<<20, 1)
+	if got := h.SharedBufferBytes(); got != h.Memory.Buffers {
+		t.Errorf("without totals, the buffers have %d bytes", got)
+	}
+	now := time.Now().UnixMilli()
+	for i := range uint64(12_000) {
+		spent := usage.Spending{Session: i + 1, Millis: now, Amounts: usage.Amounts{Input: 1}}
+		fleets[0].Usage.Add(usage.TimedPlace{Millis: now}, &usage.Change{Spent: spent})
+	}
+	if got := h.SharedBufferBytes(); got != h.Memory.Buffers/8 {
+		t.Errorf("beside full totals, the buffers have %d bytes", got)
+	}
+}

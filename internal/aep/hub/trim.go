@@ -56,13 +56,18 @@ func (h *Hub) trimBuffers(short bool) (trimmed bool) {
 	return trimmed
 }
 
-// SharedBufferBytes returns the most that the replay buffers of f may hold together with those of
-// the other fleets that share the memory limit (R2793). It is 0 if f does not share it.
-func (h *Hub) SharedBufferBytes(f *Fleet) int64 {
-	if !h.Memory.Limited() || h.hasOwnSize(f) {
-		return 0
+// SharesBuffers reports whether the replay buffers of f share a part of the memory limit with
+// those of other fleets (R2793).
+func (h *Hub) SharesBuffers(f *Fleet) bool { return h.Memory.Limited() && !h.hasOwnSize(f) }
+
+// SharedBufferBytes returns the most that those buffers may hold together, beside the totals of
+// usage. It measures the totals itself, because FitMemory may not have seen a start load them yet.
+func (h *Hub) SharedBufferBytes() int64 {
+	var totals int64
+	for _, f := range h.All() {
+		totals += f.Usage.Memory().Heap
 	}
-	return h.Memory.BuffersBeside(0)
+	return h.Memory.BuffersBeside(totals)
 }
 
 // BufferLevel returns the size to which the largest of some buffers must shrink to fit into room.

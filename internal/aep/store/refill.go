@@ -53,6 +53,7 @@ type refilled struct {
 // (R1609).
 func (k *sink) refill(ctx context.Context, upTo uint64) error {
 	r := refilling{k: k, partial: map[*hub.Fleet]bool{}, forgotten: map[*hub.Fleet]summary.Place{}, needs: map[string]history.Need{}}
+	r.shared = newSharedRoom(k.s.hub.SharedBufferBytes())
 	var wants []*history.Want
 	for _, f := range k.s.hub.All() {
 		wants = append(wants, r.wantsOf(k.derived.Fleet(f.Name), upTo)...)
@@ -120,7 +121,9 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 		}
 	}
 	room := cmp.Or(bounds.Bytes, math.MaxInt64)
-	r.shared.join(f, r.k.s.hub.SharedBufferBytes(f))
+	if r.k.s.hub.SharesBuffers(f) {
+		r.shared.join(f)
+	}
 	need := history.Need{Bytes: room}
 	for i, w := range writes[:min(len(writes), most)] {
 		extent, _ := f.Summaries.ExtentOf(w.Session)

@@ -21,18 +21,11 @@ type sharedRoom struct {
 	cutRanks    map[*hub.Fleet]int // the rank of the most recent session that has lost entries
 }
 
-// join adds a fleet, unless room is 0.
-func (s *sharedRoom) join(f *hub.Fleet, room int64) {
-	if room == 0 {
-		return
-	}
-	if s.sizes == nil {
-		s.sizes = map[*hub.Fleet]int64{}
-		s.cutRanks = map[*hub.Fleet]int{}
-	}
-	s.room = room
-	s.sizes[f] = 0
+func newSharedRoom(room int64) sharedRoom {
+	return sharedRoom{room: room, sizes: map[*hub.Fleet]int64{}, cutRanks: map[*hub.Fleet]int{}}
 }
+
+func (s *sharedRoom) join(f *hub.Fleet) { s.sizes[f] = 0 }
 
 // isCut reports whether a fleet's session of some rank takes no more entries. That is final,
 // because the level at which all fleets fit can only fall.

@@ -12,9 +12,9 @@ import (
 func TestARefillKeepsToTheSharedRoom(t *testing.T) {
 	const room, entryBytes, newest = 10_000, 100, 1000
 	busy, busier, quiet, own := new(hub.Fleet), new(hub.Fleet), new(hub.Fleet), new(hub.Fleet)
-	r := refilling{partial: map[*hub.Fleet]bool{}}
-	for f, shared := range map[*hub.Fleet]int64{busy: room, busier: room, quiet: room, own: 0} {
-		r.shared.join(f, shared)
+	r := refilling{partial: map[*hub.Fleet]bool{}, shared: newSharedRoom(room)}
+	for _, f := range []*hub.Fleet{busy, busier, quiet} {
+		r.shared.join(f)
 	}
 	every := map[*hub.Fleet]uint64{busier: 1, busy: 2, quiet: 100, own: 1}
 	r.noteLoss()
@@ -48,8 +48,8 @@ func TestARefillKeepsToTheSharedRoom(t *testing.T) {
 func TestARefillKeepsAllOfASessionThatIsStillInUse(t *testing.T) {
 	const room, entryBytes, batches = 10_000, 100, 50
 	f := new(hub.Fleet)
-	r := refilling{partial: map[*hub.Fleet]bool{}}
-	r.shared.join(f, room)
+	r := refilling{partial: map[*hub.Fleet]bool{}, shared: newSharedRoom(room)}
+	r.shared.join(f)
 	take := func(rank int) {
 		if !r.shared.isCut(f, rank) {
 			r.found = append(r.found, refilled{fleet: f, entry: &stream.Entry{SizeBytes: entryBytes}, rank: rank})
