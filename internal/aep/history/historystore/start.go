@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
 // This file lets a start read the file ahead (R4490). Each kind of read that a start repeats
@@ -31,6 +32,22 @@ func (l *Log) stepFollower(ctx context.Context, s stretch) {
 		used += packedBytes(b.parts)
 	}
 	l.start.Step(ctx, used)
+}
+
+// rowsPerStep spaces the steps for the totals. They have many small rows, and a step costs a
+// system call.
+const rowsPerStep = 64
+
+// rowSteps turns the rows of one query into steps.
+type rowSteps struct{ rows, bytes int }
+
+func (s *rowSteps) add(start *sqldb.ReadAhead, bytes int) {
+	s.rows++
+	s.bytes += bytes
+	if s.rows == rowsPerStep {
+		start.Step(context.Background(), s.bytes)
+		*s = rowSteps{}
+	}
 }
 
 func packedBytes(parts [][]byte) (n int) {

@@ -48,12 +48,14 @@ func (l *Log) eachUsage(usageQuery, totalsQuery string, args []any, visit func(h
 		if err != nil {
 			return err
 		}
+		var steps rowSteps
 		read := func(kind history.ItemKind, query string) error {
 			it := history.Item{ItemKey: history.ItemKey{Kind: kind}}
 			return unlessMissingTable(c.Rows(query, args, func(rows *sql.Rows) error {
 				if err := scanItem(rows, &it, &it.Fleet, &it.Name, &it.Data); err != nil {
 					return err
 				}
+				steps.add(l.start, len(it.Data))
 				if hidden[it.Fleet].Batch == 0 {
 					visit(it)
 				}
