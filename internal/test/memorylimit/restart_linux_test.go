@@ -121,10 +121,11 @@ func (r *relay) logPeak(after string) {
 		r.metric("sluice_memory_needed_bytes")/(1<<20), r.metric("sluice_memory_shortages_total"), r.metric("process_cpu_seconds_total"))
 }
 
-// fillSummariesAndBuffers posts more of both than their parts of the limit hold.
+// fillSummariesAndBuffers posts more of both than their parts of the limit hold, even if the
+// totals took nothing from those. A start must not refill all of that (R4496).
 func (r *relay) fillSummariesAndBuffers(a age) {
 	for n := range a.fleets {
-		for _, body := range []string{newSessions(0, 40_000/a.fleets, "session.started", `{}`), r.batch("large", 4000/a.fleets, 10<<10)} {
+		for _, body := range []string{newSessions(0, 40_000/a.fleets, "session.started", `{}`), r.batch("large", 12_000/a.fleets, 10<<10)} {
 			r.await("events are accepted", func() bool { return r.post(tokenOfFleet(n), body) == 202 })
 		}
 	}
