@@ -132,13 +132,14 @@ func (r *relay) fillSummariesAndBuffers(a age) {
 }
 
 // wantAgedReport asks for a report of all fleets that has as many rows as a report can.
+// Beside full summaries and buffers, that may not fit. One of 25,000 rows or more must then.
 func (r *relay) wantAgedReport(a age) {
 	want := fmt.Sprintf(`"total":{"input_tokens":%d,`, int64(a.fleets)*agedDays*agedLines*50_000)
 	target := "/usage?since=400d&by=day,fleet,project,person,agent,model&large=1"
 	r.await("the report has all totals", func() bool {
 		status, body := r.getLarge(target)
 		switch {
-		case a == longNames && strings.Contains(body, "this report does not fit"):
+		case strings.Contains(body, "this report does not fit"):
 			r.t.Log("the largest report is refused")
 			target = "/usage?since=400d&by=day,fleet&large=1"
 			return false
