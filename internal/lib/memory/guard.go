@@ -83,7 +83,7 @@ func (g *Guard) look(now time.Time) time.Duration {
 	g.adjustSoftLimit(u)
 
 	// Garbage is no shortage, unless there is no time left to collect it.
-	brink := g.plan.brink()
+	brink := g.plan.Room + (g.plan.Limit-g.plan.Room)/2
 	urgent := u.Total() > brink
 	short := urgent || u.Needed() > g.plan.Room
 	if short != g.short.Swap(short) {

@@ -78,10 +78,7 @@ func (p Plan) BuffersBeside(state int64) int64 {
 
 func (p Plan) leastBuffers() int64 { return p.Buffers / 8 }
 
-// brink is the use beyond which there is no time left to collect garbage.
-func (p Plan) brink() int64 { return p.Room + (p.Limit-p.Room)/2 }
-
-// MakeRoom reports whether one allocation of so many bytes is safe. Before a large one, it collects
+// MakeRoom reports whether one allocation of so many bytes fits. Before a large one, it collects
 // the garbage: that normally fills the room, and Go collects only after an allocation, so the
 // process could pass its limit although all that is in use fits. Loops must not call it.
 func (p Plan) MakeRoom(bytes int64) bool {
@@ -90,5 +87,5 @@ func (p Plan) MakeRoom(bytes int64) bool {
 	}
 	debug.FreeOSMemory()
 	meter := Meter{conns: func() int64 { return 0 }}
-	return meter.Measure().Total()+bytes <= p.brink()
+	return meter.Measure().Total()+bytes <= p.Room
 }

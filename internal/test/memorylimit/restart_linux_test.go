@@ -132,7 +132,7 @@ func (r *relay) fillSummariesAndBuffers(a age) {
 }
 
 // wantAgedReport asks for a report of all fleets that has as many rows as a report can.
-// Beside full summaries and buffers, that may not fit. One of 25,000 rows or more must then.
+// Beside full summaries and buffers, that may not fit. A smaller one of all days must then.
 func (r *relay) wantAgedReport(a age) {
 	want := fmt.Sprintf(`"total":{"input_tokens":%d,`, int64(a.fleets)*agedDays*agedLines*50_000)
 	target := "/usage?since=400d&by=day,fleet,project,person,agent,model&large=1"
@@ -141,7 +141,7 @@ func (r *relay) wantAgedReport(a age) {
 		switch {
 		case strings.Contains(body, "this report does not fit"):
 			r.t.Log("the largest report is refused")
-			target = "/usage?since=400d&by=day,fleet&large=1"
+			target = "/usage?since=400d&by=fleet,project,person,model"
 			return false
 		case status == 0 || strings.Contains(body, "memory is short"):
 			return false
