@@ -45,8 +45,7 @@ func TestANoisyFleetThatOvertakesTheCheckpointHarmsOnlyItself(t *testing.T) {
 
 	for _, wholeLog := range []bool{false, false, true} {
 		if wholeLog {
-			w.withFile(script("DROP TABLE checkpoint"))
-			gone.uncounted = true
+			w.withFile(script("DROP TABLE checkpoint")) // the totals have a table of their own, and stay
 		}
 		n = w.start(current)
 		if n.readWholeLog() != wholeLog {
