@@ -7,7 +7,12 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 )
+
+// noticeLag is how long the proxy takes to notice a closed connection. With none, a client that
+// closes one and opens the next at once would be refused only by chance.
+const noticeLag = 20 * time.Millisecond
 
 // StartOneConnection starts a proxy that refuses all connections but one, as SLUICE_MAX_CONNS_PER_IP
 // does, and returns its URL. That setting would also count the test's agents and earlier commands.
@@ -18,6 +23,7 @@ func StartOneConnection(t testing.TB, addr string) string {
 	}
 	t.Cleanup(func() { _ = listener.Close() })
 	var taken atomic.Bool
+	free := func() { taken.Store(false) }
 	serve := func(conn net.Conn, admitted bool) {
 		defer func() { _ = conn.Close() }()
 		if !admitted {
@@ -25,7 +31,7 @@ func StartOneConnection(t testing.TB, addr string) string {
 			_, _ = io.WriteString(conn, "HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
 			return
 		}
-		defer taken.Store(false)
+		defer time.AfterFunc(noticeLag, free)
 		if relay, err := net.Dial("tcp", addr); err == nil {
 			defer func() { _ = relay.Close() }()
 			go func() { _, _ = io.Copy(conn, relay) }()

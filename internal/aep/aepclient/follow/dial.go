@@ -21,8 +21,15 @@ type dialing struct {
 func startDialing(ctx context.Context, relay *client.Relay) *dialing {
 	wire := transport.NewWire(func() {})
 	wire.SetWindow(math.MaxInt) // a subscription goes out as one frame
-	task := client.Start(ctx, func(ctx context.Context) (*websocket.Conn, error) {
-		return relay.Observed().DialWire(ctx, wire)
+	// The discovery's connection may still count against a limit, even if it has just been closed.
+	// Every attempt begins with a discovery, so a refused handshake is repeated here (R4460).
+	ctx = client.WithRelease(ctx, func() {})
+	task := client.Start(ctx, func(ctx context.Context) (conn *websocket.Conn, err error) {
+		err = relay.InTurn(ctx, func() error {
+			conn, err = relay.Observed().DialWire(ctx, wire)
+			return err
+		})
+		return conn, err
 	})
 	return &dialing{task, wire}
 }

@@ -34,3 +34,20 @@ func TestSocketWorksWithOneConnection(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// net/http pools the connections of handshakes apart, so an idle one keeps the discovery out. Covers R4462.
+func TestIdleConnectionOfAHandshakeGivesWay(t *testing.T) {
+	t.Parallel()
+	relay := testrelay.SpawnKilled(t)
+	mustPublish(t, relay.Addr, round(1, 0)...)
+	front := at(t, strings.TrimPrefix(relaytest.StartOneConnection(t, relay.Addr), "http://"))
+	if _, err := front.Dial(t.Context(), "/no-socket", nil, nil); err == nil {
+		t.Fatal("the relay has upgraded an unknown path")
+	}
+	c := newCollector()
+	r := startFollow(t, Options{Relay: front, All: true}, c)
+	c.awaitEvents(t, 1)
+	if err := r.end(t); err != nil {
+		t.Error(err)
+	}
+}

@@ -157,6 +157,10 @@ func (f *follower) run(ctx context.Context) error {
 		if errors.Is(err, errSilent) {
 			f.o.Relay.HTTP.CloseIdleConnections() // they took the same path
 		}
+		if busy, ok := errors.AsType[*client.Busy](err); ok && client.MayBeCrowded(busy.Status) {
+			// A handshake that was stopped while it dialled leaves a connection that no request reuses.
+			f.o.Relay.HTTP.CloseIdleConnections()
+		}
 		if errors.Is(err, errShed) && f.progress {
 			continue // at once, before the relay trims its buffers
 		}
