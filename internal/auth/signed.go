@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -129,17 +130,12 @@ func (a *Auth) WatchKeys(log *slog.Logger, changed func()) (stop func()) {
 	var running sync.WaitGroup
 	stopped := make(chan struct{})
 	running.Go(func() {
-		poll, sweep := time.Tick(keyPollInterval), time.Tick(sweepInterval)
-		for {
-			a.pollKeys(time.Now(), log, changed)
-			select {
-			case <-poll:
-			case now := <-sweep:
-				a.pool.sweep(now.Add(-sweepInterval))
-			case <-stopped:
-				return
-			}
-		}
+		poll := func() { a.pollKeys(time.Now(), log, changed) }
+		poll()
+		tick.Every(keyPollInterval, stopped, poll)
+	})
+	running.Go(func() {
+		tick.Every(sweepInterval, stopped, func() { a.pool.sweep(time.Now().Add(-sweepInterval)) })
 	})
 	return sync.OnceFunc(func() {
 		close(stopped)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 	"github.com/sluice-relay/sluice/internal/lib/watch"
 )
 
@@ -50,11 +51,12 @@ func (r *Relay) afterReload(kind string, cause watch.Cause, err error) {
 func (w *withholder) run(checked chan<- struct{}) {
 	w.checkAll()
 	close(checked)
-	tick := time.NewTicker(recheckInterval)
-	defer tick.Stop()
+	recheck := time.NewTimer(tick.Until(recheckInterval))
+	defer recheck.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-recheck.C:
+			recheck.Reset(tick.Until(recheckInterval))
 		case <-w.r.withholding.Due():
 		case <-w.r.served:
 			return

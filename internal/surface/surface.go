@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/memory"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 	"github.com/sluice-relay/sluice/internal/surface/report"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
@@ -234,16 +235,6 @@ type Host struct {
 	Fail func(error)
 }
 
-// Every calls step once per interval until the relay has stopped.
-func (h *Host) Every(interval time.Duration, step func()) {
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			step()
-		case <-h.Stopped:
-			return
-		}
-	}
-}
+// Every calls step once per interval, on the process's shared tick, until the relay has
+// stopped. The first call may come at once.
+func (h *Host) Every(interval time.Duration, step func()) { tick.Every(interval, h.Stopped, step) }

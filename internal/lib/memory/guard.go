@@ -4,6 +4,8 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -68,7 +70,11 @@ func (g *Guard) Run(stop <-chan struct{}) {
 	for {
 		select {
 		case now := <-timer.C:
-			timer.Reset(g.look(now))
+			wait := g.look(now)
+			if wait == maxInterval {
+				wait = tick.Until(maxInterval)
+			}
+			timer.Reset(wait)
 		case <-stop:
 			return
 		}
