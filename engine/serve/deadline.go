@@ -39,10 +39,33 @@ func (w *Worker) timeOf(t instant) time.Time {
 	return w.began.Add(time.Duration(t) * loop.WheelTick)
 }
 
+const (
+	// heartbeatSteps divides a heartbeat's interval into the steps at which a loop with
+	// few connections sends all that are due.
+	heartbeatSteps = 5
+	// fewConns is the most connections for which that is done. At 25 s, a step then
+	// has up to 200 heartbeats, which delay an event by less than 2 ms.
+	fewConns = 1000
+)
+
+// nextHeartbeat returns when a heartbeat is due that is wanted after interval (R4561).
+// The step is whole seconds and divides the interval, so only the first one is early.
+func (w *Worker) nextHeartbeat(interval time.Duration) instant {
+	due := w.loop.Now().Add(interval)
+	step := (interval / heartbeatSteps).Truncate(time.Second)
+	if step > 0 && interval%step == 0 && w.conns.Load() <= fewConns {
+		due = w.began.Add(due.Sub(w.began).Truncate(step))
+	}
+	return w.instantAt(due)
+}
+
 // setDeadline makes k due after d. The shared timer is only moved when it would
 // fire too late, so that deadlines which are set again and again cost little.
 func (c *Conn) setDeadline(k dueKind, d time.Duration) {
-	at := c.w.instantAt(c.w.loop.Now().Add(d))
+	c.setDeadlineAt(k, c.w.instantAt(c.w.loop.Now().Add(d)))
+}
+
+func (c *Conn) setDeadlineAt(k dueKind, at instant) {
 	c.due[k] = at
 	if !c.timer.Scheduled() || at < c.nextDue(k) {
 		c.w.loop.Schedule(&c.timer, c.w.timeOf(at))

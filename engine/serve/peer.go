@@ -197,6 +197,14 @@ func (p *Peer) SetTimer(d time.Duration) {
 	}
 }
 
+// SetHeartbeat is SetTimer for a timer that repeats. It may fire up to a fifth of
+// interval early, so that the peers of an idle loop share its wake-ups.
+func (p *Peer) SetHeartbeat(interval time.Duration) {
+	if !p.gone {
+		p.c.setDeadlineAt(dueOwner, p.c.w.nextHeartbeat(interval))
+	}
+}
+
 // SetStallTimeout overrides StallTimeout for this peer, within 1 ms to 24 days.
 // Progress is checked every RetryInterval, or every d if that is shorter.
 func (p *Peer) SetStallTimeout(d time.Duration) {

@@ -3,6 +3,7 @@ package serve
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/fanout"
@@ -361,6 +362,46 @@ func TestNotifyDrainedAfterPass(t *testing.T) {
 	if n := p.count("drained"); n != 1 {
 		t.Errorf("told %d times, want 1", n)
 	}
+}
+
+// Covers R4561.
+func TestHeartbeatsShareWakeUps(t *testing.T) {
+	const peers, beats = 50, 3
+	f := func(interval time.Duration, otherConns int64, wantMoments int) {
+		t.Helper()
+		a := &app{}
+		r := newRig(t, a)
+		r.worker.conns.Add(otherConns)
+		defer r.worker.conns.Add(-otherConns)
+		moments := map[time.Time]bool{}
+		for range peers {
+			r.pass(100 * time.Millisecond)
+			r.dial().send(get("/stream"))
+			p, last := a.last(), r.clock.Now()
+			p.peer.SetHeartbeat(interval)
+			p.hook = func(event string) {
+				if event != "timer" {
+					return
+				}
+				now, n := r.clock.Now(), p.count("timer")
+				if gap := now.Sub(last); gap > interval || gap < interval*4/5 || (n > 1 && gap != interval) {
+					t.Errorf("interval %v: heartbeat %d came after %v", interval, n, gap)
+				}
+				moments[now], last = true, now
+				if n < beats {
+					p.peer.SetHeartbeat(interval)
+				}
+			}
+		}
+		r.pass((beats + 1) * interval)
+		if len(moments) != wantMoments {
+			t.Errorf("interval %v: heartbeats at %d moments, want %d", interval, len(moments), wantMoments)
+		}
+	}
+	f(25*time.Second, 0, 2*beats)
+	f(14*time.Second, 0, 3*beats)
+	f(11*time.Second, 0, peers*beats) // no step divides it
+	f(25*time.Second, fewConns, peers*beats)
 }
 
 // TestOwnerTimer: SetTimer moves; it fires once.

@@ -140,9 +140,9 @@ func TestHeartbeatOfARelay(t *testing.T) {
 	found := examine(t, front{}.start(t, startRelay(t)), "", Options{heartbeat: heartbeatInterval, slack: patience})
 	want(t, found, "heartbeat", OK, "ping on stream after", "WebSocket after")
 	for _, after := range regexp.MustCompile(`after ([0-9.ms]+)`).FindAllStringSubmatch(found["heartbeat"].Seen, -1) {
-		// The machine may be slow, the relay must not be early.
-		if d, err := time.ParseDuration(after[1]); err != nil || d < 24*time.Second || d > 2*heartbeatInterval {
-			t.Errorf("a ping after %v, want 25 s: %v", d, err)
+		// The machine may be slow, the relay must not be earlier than R4561 allows.
+		if d, err := time.ParseDuration(after[1]); err != nil || d < 19*time.Second || d > 2*heartbeatInterval {
+			t.Errorf("a ping after %v, want 20 to 25 s: %v", d, err)
 		}
 	}
 }

@@ -112,9 +112,12 @@ func (k *socket) OnTimer() {
 		k.peer.Urgent(wsframe.AppendPing(entry.TextFrame(aep.AppendPing(nil, now.UnixMilli())), nil)) // both in one write
 		k.reader().SendPlace()
 		k.w.watchers[k.peer].FollowOwners()
-		// Wake up in time for the silence timeout.
-		next := min(k.pingInterval(), max(k.peer.LastHeard().Add(silence).Sub(now), time.Second))
-		k.peer.SetTimer(next)
+		untilSilent := max(k.peer.LastHeard().Add(silence).Sub(now), time.Second)
+		if interval := k.pingInterval(); interval < untilSilent {
+			k.peer.SetHeartbeat(interval)
+		} else {
+			k.peer.SetTimer(untilSilent)
+		}
 	}
 }
 

@@ -57,7 +57,7 @@ func (st *eventStream) pingInterval() time.Duration {
 // ping sends a heartbeat and schedules the next.
 func (st *eventStream) ping() {
 	interval := st.pingInterval()
-	st.peer.SetTimer(interval)
+	st.peer.SetHeartbeat(interval)
 	if v := st.s.worker(st.peer.Worker()).watchers[st.peer]; v != nil {
 		v.FollowOwners()
 		v.Ping() // a page cannot see a comment (R1129)

@@ -210,7 +210,7 @@ func (k *socket) onHello(msg []byte) {
 	refused := k.claimListed(h)
 	k.peer.SetLimit(max(k.s.cfg.MaxBodyBytes, leastLimitBytes))
 	k.peer.Reply(k.helloReply())
-	k.peer.SetTimer(k.pingInterval())
+	k.peer.SetHeartbeat(k.pingInterval())
 	if refused > 0 {
 		k.refuseEvent(sender{}, &aep.ErrorFrame{
 			Code: aep.CodeUnauthorized, Detail: fmt.Sprintf("the token may not claim %d of the sessions listed in hello", refused),

@@ -295,7 +295,7 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 		st.s.store.NoteLowLatency(p, store.IsLowLatency(req.delay.InForce))
 	}
 	if st.live || st.heartbeatMillis != 0 {
-		p.SetTimer(st.pingInterval())
+		p.SetHeartbeat(st.pingInterval())
 	}
 	wire := entry.WirePlain
 	if p.Chunked() {

@@ -17,7 +17,7 @@ const (
 )
 
 // TestSocketIsPingedAtIntervals: a frame with the time and a protocol ping each 25
-// s after hello, never earlier. A peer whose stack answers the latter and which
+// s after hello, the first on a step of 5 s (R4561). A peer whose stack answers the latter and which
 // says nothing else stays for good (R331).
 // Covers R330.
 func TestSocketIsPingedAtIntervals(t *testing.T) {
@@ -29,7 +29,11 @@ func TestSocketIsPingedAtIntervals(t *testing.T) {
 		t.Fatalf("R307: first frames %q, want the hello", got)
 	}
 	for i := range 40 {
-		r.Pass(25*time.Second - aeptest.Tick)
+		wait := 25 * time.Second
+		if i == 0 {
+			wait -= 4 * time.Second // the hello came 4 s after a step
+		}
+		r.Pass(wait - aeptest.Tick)
 		w.WantFrames(fmt.Sprintf("before ping %d", i))
 		r.Pass(aeptest.Tick)
 		got := w.Frames()
@@ -143,7 +147,7 @@ func TestHelloInTime(t *testing.T) {
 	r.Pass(10*time.Second - aeptest.Tick)
 	w.Send(hello[20:])
 	w.Frames()
-	r.Pass(25*time.Second - aeptest.Tick)
+	r.Pass(20 * time.Second) // no ping yet (R4561)
 	w.WantFrames("after hello")
 	r.WantCounts("after hello", 1, 0)
 }

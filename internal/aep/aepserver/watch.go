@@ -56,7 +56,7 @@ func stateRefusal(f *aep.RowFilter) string {
 func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
 	st.s.logDelayWarning(st.peer, st.grant, req.delay)
 	st.s.newWatcher(st.peer, wire, &st.grant).Set(listing.Watch{Selector: req.watched, Delay: req.delay}, nil)
-	st.peer.SetTimer(st.pingInterval())
+	st.peer.SetHeartbeat(st.pingInterval())
 	return st.appendWarnings(st.openingBlock(req.start), req)
 }
 
@@ -80,7 +80,7 @@ func (k *socket) onWatch(msg []byte) {
 	v := k.w.watchers[k.peer]
 	if v == nil {
 		v = k.s.newWatcher(k.peer, entry.WireSocket, &k.grant)
-		k.peer.SetTimer(k.pingInterval())
+		k.peer.SetHeartbeat(k.pingInterval())
 	}
 	v.Set(next, nil)
 }
