@@ -346,8 +346,12 @@ func (l *Loop) OnPanic(f func(loopID int, value any)) { l.onPanic = f }
 // Panics returns how many panics were contained. Any goroutine.
 func (l *Loop) Panics() int64 { return l.panics.Load() }
 
-// LastTurn returns when the loop last finished a turn, the zero time if never.
-// Any goroutine.
+// NoteResting sets LastTurn to now. The reactor calls it, instead of asking for an empty
+// turn, when it knows that the loop waits for work. Any goroutine.
+func (l *Loop) NoteResting() { l.turnedAt.Store(l.clock.Now().UnixNano()) }
+
+// LastTurn returns when the loop last finished a turn or was found resting, the zero time
+// if never. Any goroutine.
 func (l *Loop) LastTurn() time.Time {
 	if ns := l.turnedAt.Load(); ns != 0 {
 		return time.Unix(0, ns)

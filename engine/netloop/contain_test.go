@@ -150,17 +150,15 @@ func TestHangingLoopIsFatal(t *testing.T) {
 	s.stop(t)
 }
 
-// Idle loops are given turns, and are not taken for dead.
+// Idle loops are not taken for dead.
 func TestIdleLoopsLive(t *testing.T) {
 	s := serve(t, Config{Loops: 2}, echo, func(s *Server) {
 		s.checkEvery, s.deadChecks = time.Millisecond, 1000
 	})
-	poll.Until(t, "1100 turns of each loop", func() bool {
+	for range 1100 { // each takes at least one check
 		for _, l := range s.Loops() {
-			if l.Turns() < 1100 || l.LastTurn().IsZero() {
-				return false
-			}
+			last := l.LastTurn()
+			poll.Until(t, "the next check", func() bool { return !l.LastTurn().Equal(last) })
 		}
-		return true
-	})
+	}
 }

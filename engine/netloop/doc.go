@@ -110,6 +110,9 @@
 //     accept function returned a handler.
 //   - NETLOOP-4: no event loop is woken after the loops have ended, since the wake-up
 //     would write to a closed, perhaps reused, descriptor.
+//   - NETLOOP-5: a probe leaves a loop asleep only if the loop has begun nothing since its
+//     last turn ended, no turn is scheduled, and nothing in its epoll set is ready. So
+//     nothing may count on a periodic turn: work needs a Wake or a timer of its own.
 //   - CORE-4, CORE-5 and R14: no panic, descriptor shortage or peer ends the process. A
 //     loop that dies or hangs does: Serve returns an error, since gnet would not report
 //     it.

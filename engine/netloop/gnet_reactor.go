@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
+	"golang.org/x/sys/unix"
 )
 
 // longPoll is how long the reactor may spend on the sockets of one poll before it reports
@@ -68,6 +69,17 @@ func (r *reactor) runBetweenReads() {
 	}
 	r.loop.SetReadsLate(r.meter.Busy-r.pollFrom >= longPoll)
 	r.run()
+}
+
+// mayHaveInput reports whether anything in the loop's epoll set is ready, or that is
+// unknown. It takes no event from the loop. Any goroutine.
+func (r *reactor) mayHaveInput() bool {
+	set := r.epoll.Load()
+	if set == nil {
+		return true
+	}
+	ready, err := unix.Poll([]unix.PollFd{{Fd: int32(*set), Events: unix.POLLIN}}, 0)
+	return ready != 0 || err != nil
 }
 
 // queueClose puts c on the list of connections to close. Loop only.

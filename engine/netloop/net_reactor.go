@@ -44,6 +44,10 @@ func (r *reactor) signal() {
 	}
 }
 
+// mayHaveInput is always true, because not all that this driver does counts as an event.
+// So every probe wakes the loop, which is cheap: it sleeps on a channel.
+func (r *reactor) mayHaveInput() bool { return true }
+
 // notify has the next round examine c. Any goroutine.
 func (r *reactor) notify(c *conn) {
 	r.readyMu.Lock()

@@ -31,7 +31,8 @@ type reactor struct {
 	writable []*conn // once for each arming: events are one-shot
 
 	// Atomic.
-	conns atomic.Int64 // including pending registrations
+	conns       atomic.Int64 // including pending registrations
+	turnedAfter atomic.Int64 // meter.events when the last turn ended
 }
 
 const (
@@ -52,6 +53,7 @@ func (r *reactor) run() {
 	r.turn()
 	r.closeSoon() // connections marked after Drain ran
 	r.wokenAt = 0
+	r.turnedAfter.Store(r.meter.events.Load())
 }
 
 // turnIsOverdue is called after a read. It reports whether a scheduled turn (the loop's

@@ -83,7 +83,7 @@ func (s *Snapshot) Metrics() report.Metrics {
 		m.Counter("sluice_loop_wakes_total", "Times that another goroutine woke the loop.", l.Wakes, "loop", id)
 		m.Counter("sluice_loop_busy_seconds_total", "Time that the loop spent on fan-out, timers, input, and opening and closing connections.", l.Busy, "loop", id)
 		m.Counter("sluice_loop_panics_total", "Panics recovered. Each is a bug; please report it.", l.Panics, "loop", id)
-		m.Gauge("sluice_loop_last_turn_timestamp_seconds", "Unix time of the loop's last iteration, or 0 before the first.", unixSeconds(l.LastTurn), "loop", id)
+		m.Gauge("sluice_loop_last_turn_timestamp_seconds", "Unix time when the loop last finished an iteration or was found idle, or 0 before that.", unixSeconds(l.LastTurn), "loop", id)
 		m.Gauge("sluice_loop_connections", "Open client connections of the loop.", l.Conns, "loop", id)
 		m.Gauge("sluice_loop_members", "Connections with a subscription.", l.Members, "loop", id)
 		m.Gauge("sluice_loop_groups", "Groups of connections that get the same bytes.", l.Groups, "loop", id)

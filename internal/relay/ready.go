@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// The relay is unready if a loop has not turned for readyTurn. Loops are woken
-	// every heartbeatInterval to check that.
+	// The relay is unready if a loop has neither turned nor rested for readyTurn. Loops
+	// are probed every heartbeatInterval to check that.
 	readyTurn         = time.Second
 	heartbeatInterval = 200 * time.Millisecond
 )
@@ -103,9 +103,9 @@ func (r *Relay) startHeartbeat() time.Time {
 	return time.Now()
 }
 
-// heartbeat wakes the loops, so that a stuck one is noticed in time.
+// heartbeat probes the loops, so that a stuck one is noticed in time.
 func (r *Relay) heartbeat() {
 	for _, w := range r.host.Workers {
-		w.Loop().Wake()
+		r.server.Probe(w.Loop().ID)
 	}
 }
