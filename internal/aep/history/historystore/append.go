@@ -136,7 +136,7 @@ func (l *Log) insert(c *sqldb.Conn, t *totals, rows []newRow) error {
 	}
 	t.bytes += bytes
 	if l.tooLarge(t.bytes) {
-		if err := l.trim(c, t, bytes+sliceBytes); err != nil {
+		if err := l.trim(c, t, l.appendStep(t, bytes)); err != nil {
 			return err
 		}
 	}

@@ -79,8 +79,7 @@ func (l *Log) leftBehind(c *sqldb.Conn, t *totals, budget int64) ([]oldRow, erro
 		return nil, err
 	}
 	rows, err := selectRows(c, selectOldRows+"WHERE number < ? ORDER BY number", []any{end}, func(r oldRow) (bool, error) {
-		_, name, _ := strings.Cut(r.id, " ")
-		fleet, isFleet := strings.CutPrefix(name, fleetPrefix)
+		fleet, isFleet := strings.CutPrefix(r.holderName(), fleetPrefix)
 		if !isFleet || budget <= 0 {
 			return false, nil
 		}

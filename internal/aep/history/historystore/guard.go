@@ -1,6 +1,7 @@
 package historystore
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -62,6 +63,16 @@ func (g *guard) release(rows []oldRow) []oldRow {
 		return rows
 	}
 	return rows[:unsaved]
+}
+
+// lastSaved returns the number up to which rows may be dropped without a save.
+func (g *guard) lastSaved() uint64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.hasMark {
+		return math.MaxUint64
+	}
+	return g.mark
 }
 
 // holdAppend returns the error for an append that needs the room of held rows.

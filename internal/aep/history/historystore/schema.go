@@ -127,6 +127,7 @@ type totals struct {
 	extent
 	shares
 	// These are not stored.
+	tags     *rowTags
 	incoming []newRow // counted, but not inserted yet
 	held     bool     // the guard has stopped a trim
 	squeezed []string // the fleets that have lost rows because they held most
@@ -137,7 +138,7 @@ func loadTotals(c *sqldb.Conn) (*totals, error) {
 }
 
 func queryTotals(c *sqldb.Conn, query string) (*totals, error) {
-	t := new(totals)
+	t := &totals{tags: new(rowTags)}
 	var column []byte
 	if err := c.Row(query, nil, &t.trimmed, &t.last, &t.bytes, &column); err != nil {
 		return nil, err
@@ -160,7 +161,7 @@ type committedTotals struct {
 // keep directly follows the commit of t.
 func (k *committedTotals) keep(c *sqldb.Conn, t *totals) {
 	if version, err := c.DataVersion(); err == nil {
-		*t = totals{extent: t.extent, shares: t.shares}
+		*t = totals{extent: t.extent, shares: t.shares, tags: t.tags}
 		*k = committedTotals{t, version}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -12,16 +13,21 @@ import (
 )
 
 const (
-	// minRowBytes is what a row costs of a trim's budget: an erased one takes time too.
-	minRowBytes = 256
-	// One step of a trim removes 1/stepShare of a holder's bytes, up to stepBytes. If it removed
-	// single rows, fleets of equal size would take turns as the largest, and each would cost
-	// every commit several statements.
-	stepShare = 256
-	stepBytes = 64 << 10
-
 	selectOldRows = "SELECT number, id, bytes, length(parts), stored_at FROM batches "
+	// listedNumbers takes the result of listOf as its argument.
+	listedNumbers = "(SELECT value FROM json_each(?))"
 )
+
+func listOf(numbers []uint64) string {
+	list := []byte{'['}
+	for i, number := range numbers {
+		if i > 0 {
+			list = append(list, ',')
+		}
+		list = strconv.AppendUint(list, number, 10)
+	}
+	return string(append(list, ']'))
+}
 
 // oldRow is a row that may be dropped.
 type oldRow struct {
@@ -29,6 +35,12 @@ type oldRow struct {
 	id       string
 	size     size
 	storedAt int64
+}
+
+// holderName is empty for a row of 1.0.0.
+func (r oldRow) holderName() string {
+	_, name, _ := strings.Cut(r.id, " ")
+	return name
 }
 
 // selectRows returns a query's rows while take agrees. With errEnough, take accepts a last row.
@@ -66,10 +78,10 @@ func (t *totals) goesInOrder() bool {
 	return t.trimmed < t.mixed || fleets <= 1
 }
 
-// expired returns the first rows that exceed a limit, up to about budget bytes.
-func (l *Log) expired(c *sqldb.Conn, t *totals, budget int64) ([]oldRow, error) {
+// expired returns the log's first rows, as far as they are too old or the step takes them.
+func (l *Log) expired(c *sqldb.Conn, t *totals, s *step) ([]oldRow, error) {
 	const selectDate = "SELECT stored_at FROM batches WHERE number >= ? ORDER BY number LIMIT 1"
-	left, end := t.bytes, t.spared
+	end := t.spared
 	if t.trimmed < t.mixed {
 		end = min(end, t.mixed+1)
 	} else if !t.goesInOrder() {
@@ -79,29 +91,25 @@ func (l *Log) expired(c *sqldb.Conn, t *totals, budget int64) ([]oldRow, error) 
 		// A batch that a wrong clock has dated in the future would stop retention until then.
 		// It takes the age of a later batch (R854).
 		storedAt, err := c.StoredBy(selectDate, int64(r.number), r.storedAt, l.cfg.Now())
-		due := budget > 0 && ((l.tooLarge(left) && r.number < end) || l.tooOld(storedAt))
-		left -= r.size.bytes
-		budget -= max(r.size.bytes, minRowBytes)
-		return due, err
+		if s.budget > 0 && l.tooOld(storedAt) {
+			return s.take(r), err
+		}
+		return r.number < end && s.takeForSize(r), err
 	})
 }
 
 // nextToGo returns the next rows to trim for age or size. forShare says that they were chosen
-// because their holder (usually a fleet) uses the most space. The rows of the latest commit are
-// never chosen for size, so if that holder has no others, the log stays too large until the
-// next commit.
-func (l *Log) nextToGo(c *sqldb.Conn, t *totals, budget int64) (rows []oldRow, forShare bool, err error) {
-	rows, err = l.expired(c, t, budget)
-	if err != nil || len(rows) > 0 || !l.tooLarge(t.bytes) || t.goesInOrder() {
-		return l.released(t, rows), false, err
+// because their holders (usually fleets) use the most space. The rows of the latest commit are
+// never chosen for size, so if the largest holder has no others, the log stays too large until
+// the next commit.
+func (l *Log) nextToGo(c *sqldb.Conn, t *totals, s *step) (rows []oldRow, forShare bool, err error) {
+	rows, err = l.expired(c, t, s)
+	if err == nil && len(rows) == 0 && !s.held && s.excess > 0 && !t.goesInOrder() {
+		forShare = true
+		rows, err = fromLargest(c, t, s)
 	}
-	for _, h := range t.largestFirst(func(s size) int64 { return s.bytes }) {
-		rows, err = oldestOf(c, h, t.spared, min(t.bytes-l.cfg.MaxBytes, h.size.bytes/stepShare, budget))
-		if err != nil || len(rows) > 0 || h.name != markersHolder {
-			break
-		}
-	}
-	return l.released(t, rows), true, err
+	t.held = s.held
+	return rows, forShare, err
 }
 
 // released returns those of the rows due for trimming that the guard allows to be removed.
@@ -113,72 +121,31 @@ func (l *Log) released(t *totals, rows []oldRow) []oldRow {
 	return free
 }
 
-// trim drops about budget bytes of the rows that exceed a limit (R808, R1811).
-func (l *Log) trim(c *sqldb.Conn, t *totals, budget int64) error {
+// trim drops the rows that exceed a limit, as far as one step goes (R808, R1811).
+func (l *Log) trim(c *sqldb.Conn, t *totals, s *step) error {
 	for {
 		if l.tooLarge(t.bytes) && !t.goesInOrder() {
 			if err := t.recount(c); err != nil {
 				return err
 			}
 		}
-		rows, forShare, err := l.nextToGo(c, t, budget)
+		rows, forShare, err := l.nextToGo(c, t, s)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
 		if err := l.drop(c, t, rows, forShare); err != nil {
 			return err
 		}
-		for _, r := range rows {
-			budget -= max(r.size.bytes, minRowBytes)
-		}
-		if budget <= 0 || !l.tooLarge(t.bytes) {
+		if s.held || s.budget <= 0 || s.excess <= 0 {
 			return nil
 		}
 	}
 }
 
-// largestFirst returns the holders whose rows may go from the middle.
-func (t *totals) largestFirst(measure func(size) int64) []holder {
-	list := slices.DeleteFunc(slices.Clone(t.holders), func(h holder) bool { return h.size.bytes <= 0 || h.name == restoreHolder })
-	slices.SortStableFunc(list, func(a, b holder) int { return cmp.Compare(measure(b.size), measure(a.size)) })
-	return list
-}
-
-// oldestOf returns a holder's oldest rows before the number end. It returns at least one if
-// there is any, and more until they add up to one step of a trim and to atLeast bytes.
-func oldestOf(c *sqldb.Conn, h holder, end uint64, atLeast int64) ([]oldRow, error) {
-	if h.name == markersHolder { // a marker hides its session until that is erased
-		pending, err := c.Int("SELECT coalesce(min(number), ?) FROM deletions WHERE number > ?", end, h.dropped.Batch)
-		if err != nil {
-			return nil, err
-		}
-		end = min(end, uint64(pending))
-	}
-	const query = selectOldRows + "WHERE number >= ? AND number < ? AND " + holderColumn + " = ? ORDER BY number"
-	left := max(atLeast, min(h.size.bytes/stepShare, stepBytes), 1)
-	for run := int64(h.dropped.Batch) - runRows + 1; ; {
-		err := c.Row("SELECT first FROM runs WHERE holder = ? AND first > ? ORDER BY first LIMIT 1", []any{h.name, run}, &run)
-		if errors.Is(err, sql.ErrNoRows) {
-			return nil, nil
-		} else if err != nil {
-			return nil, err
-		}
-		args := []any{max(uint64(run), h.dropped.Batch+1), min(uint64(run)+runRows, end), h.name}
-		rows, err := selectRows(c, query, args, func(r oldRow) (bool, error) {
-			left -= r.size.bytes
-			if left <= 0 { // finding one more row would read past those of all other holders
-				return true, errEnough
-			}
-			return true, nil
-		})
-		if err != nil || len(rows) > 0 {
-			return rows, err
-		}
-	}
-}
-
-// drop deletes the first rows of the log or, with forShare, of one holder.
+// drop deletes the first rows of the log or, with forShare, of their holders. It sorts the
+// rows, so that it visits each page once, however many holders have rows in it.
 func (l *Log) drop(c *sqldb.Conn, t *totals, rows []oldRow, forShare bool) error {
+	slices.SortFunc(rows, func(a, b oldRow) int { return cmp.Compare(a.number, b.number) })
 	for _, r := range rows {
 		t.release(r.number, r.id, r.size)
 		if err := t.noteDrop(c, r); err != nil {
@@ -193,11 +160,14 @@ func (l *Log) drop(c *sqldb.Conn, t *totals, rows []oldRow, forShare bool) error
 		t.trimmed = last
 		return c.Exec("DELETE FROM batches WHERE number <= ?", last)
 	}
-	_, name, _ := strings.Cut(rows[0].id, " ")
-	if fleet, ok := strings.CutPrefix(name, fleetPrefix); ok && !slices.Contains(t.squeezed, fleet) {
-		t.squeezed = append(t.squeezed, fleet)
+	numbers := make([]uint64, len(rows))
+	for i, r := range rows {
+		numbers[i] = r.number
+		if fleet, ok := strings.CutPrefix(r.holderName(), fleetPrefix); ok && !slices.Contains(t.squeezed, fleet) {
+			t.squeezed = append(t.squeezed, fleet)
+		}
 	}
-	err := c.Exec("DELETE FROM batches WHERE number BETWEEN ? AND ? AND "+holderColumn+" = ?", rows[0].number, last, name)
+	err := c.Exec("DELETE FROM batches WHERE number IN "+listedNumbers, listOf(numbers))
 	if err == nil {
 		err = c.Row("SELECT coalesce(min(number) - 1, ?) FROM batches", []any{last}, &t.trimmed)
 	}
@@ -212,7 +182,7 @@ func (l *Log) drop(c *sqldb.Conn, t *totals, rows []oldRow, forShare bool) error
 
 // noteDrop records who loses a row. It unpacks a row of 1.0.0 to find that out.
 func (t *totals) noteDrop(c *sqldb.Conn, r oldRow) error {
-	_, name, _ := strings.Cut(r.id, " ")
+	name := r.holderName()
 	names := []string{name}
 	if name == "" {
 		var err error

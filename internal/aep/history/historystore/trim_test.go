@@ -127,7 +127,7 @@ func TestSharesMatchTheRows(t *testing.T) {
 			if err != nil || !slices.EqualFunc(rows, want, func(r oldRow, n uint64) bool { return r.number == n }) {
 				t.Errorf("fleet %s has %d rows, want the %d after %d (%v)", fleet, len(rows), len(want), h.dropped.Batch, err)
 			}
-			if h.dropped.Batch > 0 && h.size.bytes < maxBytes/fleets {
+			if h.dropped.Batch > 0 && h.size.bytes < (maxBytes-maxBytes/stepShare)/fleets {
 				t.Errorf("fleet %s was trimmed to %d bytes", fleet, h.size.bytes)
 			}
 		}

@@ -69,7 +69,7 @@ func (l *Log) retain(ctx context.Context) error {
 	for {
 		var due bool
 		err := l.read(func(c *sqldb.Conn, t *totals) error {
-			rows, _, err := l.nextToGo(c, t, 1)
+			rows, _, err := l.nextToGo(c, t, l.dueStep(t, 1))
 			due = len(rows) > 0 || (t.stale && l.tooLarge(t.bytes) && !t.goesInOrder())
 			return err
 		})
@@ -77,7 +77,10 @@ func (l *Log) retain(ctx context.Context) error {
 			return err
 		}
 		l.start.Step(ctx, 0) // after a long stop, much of the log may have expired
-		if err := l.write(ctx, func(c *sqldb.Conn, t *totals) error { return l.trim(c, t, max(min(sliceBytes, l.db.Room()), 1)) }); err != nil {
+		err = l.write(ctx, func(c *sqldb.Conn, t *totals) error {
+			return l.trim(c, t, l.dueStep(t, max(min(sliceBytes, l.db.Room()), 1)))
+		})
+		if err != nil {
 			return err
 		}
 	}

@@ -33,6 +33,10 @@ const (
 	// time. Its size does not tell how many pages it needs: any item may split a page of
 	// each index.
 	roomTries = 4
+	// Room is made in steps of 1/roomStepShare of a holder's bytes, up to roomStepBytes. With
+	// single rows, fleets of equal size would take turns as the largest, at several statements each.
+	roomStepShare = 256
+	roomStepBytes = 64 << 10
 )
 
 var errNoLogRoom = errors.New("the disk is full, and the checkpoint would leave no room for events: free space")
@@ -191,7 +195,7 @@ func nextForRoom(c *sqldb.Conn, t totals, incoming []newRow) (rows []oldRow, for
 		t.spared = t.last + 1
 	}
 	for _, h := range t.largestFirst(func(s size) int64 { return s.packed }) {
-		if rows, err = oldestOf(c, h, t.spared, 0); err != nil || len(rows) > 0 {
+		if rows, err = t.oldestOf(c, h, min(h.size.bytes/roomStepShare, roomStepBytes), t.last); err != nil || len(rows) > 0 {
 			break
 		}
 		if len(incoming) == 1 && incoming[0].holder == h.name && len(incoming[0].parts) > sharedCommitBytes {

@@ -1,0 +1,75 @@
+package historystore
+
+import (
+	"database/sql"
+	"hash/crc32"
+
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+)
+
+const (
+	// blockRows is how many consecutive numbers are tagged at once.
+	blockRows = 256
+	// maxBlocks bounds the tags to 1 MiB. Trimming a holder needs one block at a time.
+	maxBlocks = 2048
+)
+
+// rowTags remembers whose rows a trim has passed. The file has no exact index of a holder's rows
+// (see runs), so without the tags each holder's trim would read the rows of all the others again.
+//
+// A tag is a hash of the holder's name. It may also match another holder's row, or one that is
+// gone, but it never misses a row: holders do not change, and numbers are not reused. The tags
+// last as long as their totals, so a rollback, which brings rows back, ends them.
+type rowTags struct {
+	blocks map[uint64][]uint16 // by their first number; the log's last block is shorter
+}
+
+// tagOf is never 0, which stands for no row.
+func tagOf(holder []byte) uint16 { return max(uint16(crc32.ChecksumIEEE(holder)), 1) }
+
+// find returns the numbers in [from, end) that may be a holder's rows. It looks only at the block
+// of from, and next says where to go on. No later append may get a number below end.
+func (g *rowTags) find(c *sqldb.Conn, holder string, from, end uint64) (numbers []uint64, next uint64, err error) {
+	first := from - from%blockRows
+	next = min(first+blockRows, end)
+	tags, err := g.block(c, first, next)
+	if err != nil {
+		return nil, 0, err
+	}
+	want := tagOf([]byte(holder))
+	for number := from; number < next; number++ {
+		if tags[number-first] == want {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers, next, nil
+}
+
+// block returns the tags of the block that begins at first, at least up to the number end.
+func (g *rowTags) block(c *sqldb.Conn, first, end uint64) ([]uint16, error) {
+	if tags := g.blocks[first]; first+uint64(len(tags)) >= end {
+		return tags, nil
+	}
+	tags := make([]uint16, blockRows)
+	known := end - first
+	const query = "SELECT number, " + holderColumn + " FROM batches WHERE number >= ? AND number < ?"
+	var number int64
+	var holder sql.RawBytes
+	err := c.Rows(query, []any{first, first + blockRows}, func(rows *sql.Rows) error {
+		if err := rows.Scan(&number, &holder); err != nil {
+			return err
+		}
+		place := uint64(number) % blockRows
+		tags[place] = tagOf(holder)
+		known = max(known, place+1)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if g.blocks == nil || len(g.blocks) >= maxBlocks {
+		g.blocks = map[uint64][]uint16{}
+	}
+	g.blocks[first] = tags[:known]
+	return tags[:known], nil
+}

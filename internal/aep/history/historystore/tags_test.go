@@ -1,0 +1,66 @@
+package historystore
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+)
+
+// Covers R1811.
+func TestFleetsWithTheSameTagStayApart(t *testing.T) {
+	other := ""
+	for i := 0; tagOf([]byte(fleetPrefix+other)) != tagOf([]byte("fg")); i++ {
+		other = fmt.Sprint(i)
+	}
+	l := stepped(t, 4000)
+	commit(t, l, slices.Concat(sized(1, other, 1000), sized(3, "g", 1000))...)
+	commit(t, l, sized(1, "g", 1000)...)
+	if rows := allRows(t, l); len(rows) != 4 || rows[0].number != 1 {
+		t.Errorf("left %+v", rows)
+	}
+}
+
+func TestLaterTrimsReuseTheTags(t *testing.T) {
+	l := stepped(t, 600*1000)
+	for range 3 * blockRows / 2 {
+		commit(t, l, slices.Concat(sized(1, "b", 1000), sized(1, "g", 1000))...)
+	}
+	before := state(t, l).First
+	tags := l.committed.totals.tags.blocks[0]
+	commit(t, l, sized(20, "g", 1000)...)
+	after := l.committed.totals.tags.blocks[0]
+	if state(t, l).First == before || len(tags) == 0 || &after[0] != &tags[0] {
+		t.Error("the next trim has not used the same tags")
+	}
+}
+
+func TestTagsEndWithARollback(t *testing.T) {
+	l := stepped(t, 4000)
+	commit(t, l, slices.Concat(sized(3, "g", 1000), sized(1, "b", 1000))...)
+	wantErr(t, l.write(t.Context(), func(c *sqldb.Conn, kept *totals) error {
+		wantErr(t, c.Exec("DELETE FROM batches WHERE number = 1"), nil)
+		_, _, err := kept.tags.find(c, "fg", 1, 5)
+		wantErr(t, err, nil)
+		return history.ErrUnsaved
+	}), history.ErrUnsaved)
+	commit(t, l, sized(1, "g", 1000)...)
+	if first := allRows(t, l)[0].number; first != 2 {
+		t.Errorf("the first row is %d", first)
+	}
+}
+
+func TestTagsAreBounded(t *testing.T) {
+	wantErr(t, stepped(t, 0).read(func(c *sqldb.Conn, kept *totals) error {
+		for i := range uint64(maxBlocks + 1) {
+			_, _, err := kept.tags.find(c, "fg", i*blockRows, (i+1)*blockRows)
+			wantErr(t, err, nil)
+		}
+		if n := len(kept.tags.blocks); n > maxBlocks {
+			t.Errorf("%d blocks", n)
+		}
+		return nil
+	}), nil)
+}
