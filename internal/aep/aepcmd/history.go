@@ -154,7 +154,12 @@ func (a *app) openHistory(ctx context.Context, cmd *cli.Command, damage *damageR
 	if err = cmp.Or(err, checkHistory(path)); err != nil {
 		return nil, err
 	}
-	return openPastDamage(ctx, path, damage)
+	f, err := openPastDamage(ctx, path, damage)
+	if err != nil {
+		return nil, err
+	}
+	f.ReadAllAhead(ctx) // an export reads every row, whatever it selects
+	return f, nil
 }
 
 func selectionOf(cmd *cli.Command) (sel history.Selection, err error) {

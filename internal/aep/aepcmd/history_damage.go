@@ -6,7 +6,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 )
 
@@ -20,7 +19,7 @@ func adviseOnDamage(err error) error {
 }
 
 // openPastDamage opens a history's file for an export, even if a relay would refuse it.
-func openPastDamage(ctx context.Context, path string, report *damageReport) (history.Source, error) {
+func openPastDamage(ctx context.Context, path string, report *damageReport) (*historystore.File, error) {
 	f, cause := historystore.OpenFile(path)
 	if cause == nil {
 		if _, cause = f.State(ctx); cause == nil {

@@ -1,6 +1,7 @@
 package platform
 
 import (
+	"fmt"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -44,4 +45,12 @@ func MachineBytes() int64 {
 	var info unix.Sysinfo_t
 	_ = unix.Sysinfo(&info)
 	return int64(info.Totalram) * int64(info.Unit)
+}
+
+// ReadBytes returns how much the process has read, whether from a disk or from the kernel's
+// cache. It is 0 where the kernel does not count that.
+func ReadBytes() (n int64) {
+	counters, _ := os.ReadFile("/proc/self/io") // see proc_pid_io(5)
+	_, _ = fmt.Sscanf(string(counters), "rchar: %d", &n)
+	return n
 }

@@ -42,3 +42,22 @@ func TestWillNeedFetchesTheWholeRange(t *testing.T) {
 		t.Errorf("the advice fetched %d of %d bytes", advised, size)
 	}
 }
+
+// Covers R4551.
+func TestReadBytesCountsCachedReads(t *testing.T) {
+	const size = 1 << 20
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, make([]byte, size), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat("/proc/self/io"); err != nil {
+		t.Skip("the kernel does not count reads")
+	}
+	before := ReadBytes()
+	if _, err := os.ReadFile(path); err != nil {
+		t.Fatal(err)
+	}
+	if got := ReadBytes() - before; got < size {
+		t.Errorf("counted %d of %d bytes", got, size)
+	}
+}

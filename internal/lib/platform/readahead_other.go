@@ -15,3 +15,6 @@ func FetchedBytes() int64 { return 0 }
 
 // MachineBytes returns 0, which means unknown.
 func MachineBytes() int64 { return 0 }
+
+// ReadBytes returns 0, which means that the kernel does not count.
+func ReadBytes() int64 { return 0 }

@@ -18,6 +18,8 @@ func Damaged(err error) bool {
 // CheckIntegrity checks the structure of the whole file, and that each index matches its
 // table. SQLite has no checksums, so a store must check its values itself.
 func (c *Conn) CheckIntegrity(ctx context.Context) error {
+	stop := c.leadIntegrityCheck(ctx)
+	defer stop()
 	var found string
 	if err := c.conn.QueryRowContext(ctx, "PRAGMA integrity_check(1)").Scan(&found); err != nil {
 		return Classify(err)

@@ -5,8 +5,8 @@
 // driver.
 //
 // The only table that it knows is a key-value table, which the store names. It
-// starts no goroutines: a store runs its Writer, and decides what a request
-// writes.
+// starts no goroutine that outlasts a call: a store runs its Writer, and decides
+// what a request writes.
 //
 // Thread rule: a Conn, a Turnstile or the write side of a DB belongs to one
 // goroutine at a time. Any goroutine may read a DB, and use the immutable
@@ -29,5 +29,6 @@
 //   - SQLDB-7: a repair writes only frames whose checksums are right. If one is lost, the DB
 //     copies nothing more to the database, and every transaction fails with ErrWritesLost (loss.go).
 //   - SQLDB-8: a task reads a file ahead at most once, and only after it has waited for the
-//     disk. That releases none of SQLite's locks (readahead.go).
+//     disk. That releases none of SQLite's locks (readahead.go). A command that visits every
+//     page reads ahead without waiting, and releases none either (walk.go).
 package sqldb

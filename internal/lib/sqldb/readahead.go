@@ -135,11 +135,8 @@ func cacheRoom() int64 {
 // has. It takes the file's end, where a young file has its latest rows. An error only ends
 // it: SQLite reports what concerns the pages that it needs.
 func readFile(ctx context.Context, path string, size, room int64) int64 {
-	if !sqlite.OFDLockingEnabled() { // closing the descriptor would release SQLite's locks
-		return 0
-	}
-	f, err := os.Open(path)
-	if err != nil {
+	f := openForAdvice(path)
+	if f == nil {
 		return 0
 	}
 	defer f.Close()
@@ -148,11 +145,23 @@ func readFile(ctx context.Context, path string, size, room int64) int64 {
 		if ctx.Err() != nil || platform.WillNeed(f, at, min(adviceBytes, size-at)) != nil {
 			return at - from
 		}
-		// The kernel cannot take back a page that the disk has yet to fill, so too many of them
-		// would get the process killed under a memory limit. Wait for the previous piece.
 		if at > from {
-			_, _ = f.ReadAt(make([]byte, 1), at-1)
+			awaitByte(f, at-1)
 		}
 	}
 	return size - from
 }
+
+// openForAdvice opens a database for reading ahead, or returns nil.
+func openForAdvice(path string) *os.File {
+	if !sqlite.OFDLockingEnabled() { // closing the descriptor would release SQLite's locks
+		return nil
+	}
+	f, _ := os.Open(path)
+	return f
+}
+
+// awaitByte waits until the disk has delivered a byte of the previous advice. The kernel cannot
+// take back a page that the disk has yet to fill, so too many of them would get the process
+// killed under a memory limit.
+func awaitByte(f *os.File, offset int64) { _, _ = f.ReadAt(make([]byte, 1), offset) }

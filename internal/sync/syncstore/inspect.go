@@ -169,6 +169,9 @@ func (i *Inspector) check(ctx context.Context, file bool) ([]Broken, error) {
 			return nil, err
 		}
 	}
+	if file {
+		i.db.ReadAllAhead(ctx)
+	}
 	broken, err := checkAll(ctx, i.db.SQL())
 	if err != nil || !file {
 		return broken, err
@@ -181,6 +184,7 @@ func (i *Inspector) check(ctx context.Context, file bool) ([]Broken, error) {
 func (i *Inspector) refuseDamage(ctx context.Context) error {
 	broken, err := i.Check(ctx, true)
 	if errors.Is(err, ErrOlderSchema) {
+		i.db.ReadAllAhead(ctx)
 		return i.verify(i.db.CheckIntegrity(ctx))
 	}
 	if len(broken) == 0 || errors.Is(err, ErrChanged) {

@@ -25,50 +25,91 @@ func check(ctx context.Context, path string) error {
 		return err
 	}
 	defer f.Close()
+	f.ReadAllAhead(ctx)
 	if err := f.c.CheckIntegrity(ctx); err != nil {
 		return err
 	}
-	if err := f.read(checkRows); err != nil {
+	if err := f.read(func(c *sqldb.Conn, t *totals) error { return checkBatches(ctx, c, t) }); err != nil {
 		return err
 	}
-	for _, column := range checksummed {
+	for _, table := range []string{"checkpoint", "usage_totals"} {
 		// A file has the checkpoint's tables only after a save.
-		if err := column.check(ctx, f.c); err != nil && !isMissingTable(err) {
+		if err := checkItems(ctx, f.c, table); err != nil && !isMissingTable(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkedColumn is a column whose values have checksums.
-type checkedColumn struct {
-	table, name string
-	intact      func([]byte) bool
+// checkBatches verifies the batches' checksums, and does the work of checkRows in the same pass.
+func checkBatches(ctx context.Context, c *sqldb.Conn, t *totals) error {
+	var found tally
+	latestDrop := int64(t.latestDrop())
+	err := c.Rows("SELECT number, CAST(bytes AS INTEGER), parts FROM batches", nil, func(rows *sql.Rows) error {
+		var number, bytes int64
+		var row sql.RawBytes
+		if err := rows.Scan(&number, &bytes, &row); err != nil {
+			return err
+		}
+		if _, ok := decodeParts(row); !ok {
+			return wrongChecksum("batches", number)
+		}
+		if number > latestDrop && number <= int64(t.last) {
+			found.rows++
+		}
+		found.bytes += bytes
+		return ctx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	return found.check(t)
 }
 
-var checksummed = []checkedColumn{
-	{"batches", "parts", partsIntact},
-	{"checkpoint", "data", fields.Intact},
-	{"usage_totals", "data", fields.Intact},
-}
-
-func partsIntact(row []byte) bool {
-	_, ok := decodeParts(row)
-	return ok
-}
-
-func (k checkedColumn) check(ctx context.Context, c *sqldb.Conn) error {
-	return c.Rows("SELECT rowid, "+k.name+" FROM "+k.table, nil, func(rows *sql.Rows) error {
+// checkItems verifies the checksums in one of the checkpoint's tables.
+func checkItems(ctx context.Context, c *sqldb.Conn, table string) error {
+	return c.Rows("SELECT rowid, data FROM "+table, nil, func(rows *sql.Rows) error {
 		var number int64
 		var value sql.RawBytes
 		if err := rows.Scan(&number, &value); err != nil {
 			return err
 		}
-		if !k.intact(value) {
-			return fmt.Errorf("%w: row %d of the table %s has a wrong checksum", sqldb.ErrDamaged, number, k.table)
+		if !fields.Intact(value) {
+			return wrongChecksum(table, number)
 		}
 		return ctx.Err()
 	})
+}
+
+func wrongChecksum(table string, row int64) error {
+	return fmt.Errorf("%w: row %d of the table %s has a wrong checksum", sqldb.ErrDamaged, row, table)
+}
+
+// checkRows refuses a file that would stop a relay. A wrong checksum would not, so a restore
+// accepts that.
+func checkRows(c *sqldb.Conn, t *totals) error {
+	const query = "SELECT count(*) FILTER (WHERE number > ? AND number <= ?), coalesce(sum(CAST(bytes AS INTEGER)), 0) FROM batches"
+	var found tally
+	if err := c.Row(query, []any{t.latestDrop(), t.last}, &found.rows, &found.bytes); err != nil {
+		return err
+	}
+	return found.check(t)
+}
+
+// tally is what a pass over the batches has found.
+type tally struct {
+	rows  int64 // after the latest drop, where none may be missing
+	bytes int64 // unpacked, of all rows. Among holes, only this shows that a row is missing.
+}
+
+func (found tally) check(t *totals) error {
+	if missing := int64(t.last-t.latestDrop()) - found.rows; missing != 0 {
+		return fmt.Errorf("%w: it lacks %d of its batches", ErrUnreadable, missing)
+	}
+	if t.holed && found.bytes < t.bytes {
+		return fmt.Errorf("%w: it lacks %d bytes of its batches", ErrUnreadable, t.bytes-found.bytes)
+	}
+	return nil
 }
 
 // OpenDamaged opens a log of which only the batches need be readable (R3011). It is for

@@ -66,6 +66,9 @@ func identify(c *sqldb.Conn) error {
 	return cmp.Or(err, checkVersion(version))
 }
 
+// ReadAllAhead prepares for reading all rows (R4550).
+func (f *File) ReadAllAhead(ctx context.Context) { f.c.ReadAllAhead(ctx) }
+
 // State implements history.Source.
 func (f *File) State(context.Context) (s history.State, err error) {
 	err = f.read(func(c *sqldb.Conn, t *totals) error {
@@ -158,6 +161,7 @@ func Restore(ctx context.Context, backup, path string) (boot string, err error) 
 	if err != nil {
 		return "", err
 	}
+	f.ReadAllAhead(ctx)
 	if err := errors.Join(f.read(checkRows), f.Close()); err != nil {
 		return "", fmt.Errorf("read %s: %w", backup, err)
 	}
@@ -249,25 +253,6 @@ func removeParts(path string) {
 			_ = os.Remove(filepath.Join(dir, e.Name()))
 		}
 	}
-}
-
-// checkRows refuses a file that would stop a relay.
-func checkRows(c *sqldb.Conn, t *totals) error {
-	rows, err := c.Int("SELECT count(*) FROM batches WHERE number > ? AND number <= ?", t.latestDrop(), t.last)
-	if err != nil {
-		return err
-	}
-	if missing := int64(t.last-t.latestDrop()) - rows; missing != 0 {
-		return fmt.Errorf("%w: it lacks %d of its batches", ErrUnreadable, missing)
-	}
-	if !t.holed {
-		return nil
-	}
-	bytes, err := c.Int("SELECT coalesce(sum(bytes), 0) FROM batches")
-	if err == nil && bytes < t.bytes {
-		return fmt.Errorf("%w: it lacks %d bytes of its batches", ErrUnreadable, t.bytes-bytes)
-	}
-	return err
 }
 
 // unused accepts a missing or damaged file: those are the reasons for a restore.
