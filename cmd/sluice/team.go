@@ -39,7 +39,9 @@ The history keeps 1GiB of events for at most 7 days. To keep more:
 
    sluice init --domain relay.example.com --history 24GiB --history-age 90d
 
-To change either later, edit /etc/sluice/team.env and restart the relay.
+The file on disk can be larger than that size, and a restore needs room for it
+twice. To change either limit later, edit /etc/sluice/team.env and restart the
+relay.
 
 To use your own certificate instead, name its files:
 

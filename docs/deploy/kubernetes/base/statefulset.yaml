@@ -91,5 +91,6 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            # A restore needs room for the history twice.
+            # 2.5 times SLUICE_HISTORY: the file can be larger than that limit, and a
+            # restore needs room for it twice. See "Disk space" in docs/reference/history.md.
             storage: 5Gi
