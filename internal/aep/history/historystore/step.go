@@ -21,7 +21,7 @@ const (
 	// stepRows write about as much as the largest commit. Old rows are often not in memory,
 	// so stepTime bounds the search for them on a slow disk.
 	stepRows = 256
-	stepTime = 5 * time.Millisecond
+	stepTime = 10 * time.Millisecond
 )
 
 // step decides how far the trim of one transaction goes. Rows are due while the log is too
