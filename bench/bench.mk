@@ -24,6 +24,10 @@ bench-latency: build peers rivals ## measure one event's latency to 1,000 and up
 bench-distance: build peers ## measure slow disks, a distant NATS and far links (7 minutes; needs strace, and root for the links)
 	bin/sluicebench distance $(COMMON) --rounds $(ROUNDS)
 
+.PHONY: bench-age
+bench-age: build nats-peer ## measure a full history beside an empty one, a cold file and an idle relay (4 minutes)
+	bin/sluicebench age $(COMMON) --rounds $(ROUNDS)
+
 .PHONY: bench-short-return
 bench-short-return: build peers
 	$(RETURN) --rounds 1 --consumers 4000 --away 5s --spread 2s --limit 20s --only sluice --only nats --only centrifugo
@@ -61,7 +65,7 @@ SMALL_BENCHES := $(addprefix bench-,neighbours serial board chat otlp cursors lo
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
 bench-all: ## run every benchmark but bench-guest (more than an hour)
-	$(MAKE) -j1 -k bench-latency bench-distance bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
+	$(MAKE) -j1 -k bench-latency bench-distance bench-age bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
 		bench-grants bench-aepws bench-ahead bench-firehose bench-sync
 
 .PHONY: bench-suite
@@ -108,14 +112,20 @@ BUN_VERSION        := 1.5.0
 PEERS ?= bin/peers
 
 .PHONY: peers
-peers: bun ## install NATS, Centrifugo and Bun in bin/peers (Bun needs npm)
-	$(MAKE) '$(NATS)' && cp -f '$(NATS)' '$(PEERS)/nats-server' || echo 'could not install NATS'
+peers: bun nats-peer ## install NATS, Centrifugo and Bun in bin/peers (Bun needs npm)
 	$(GO) version -m '$(PEERS)/centrifugo' 2>/dev/null | grep -q 'centrifugo/v6[[:space:]]$(CENTRIFUGO_VERSION)[[:space:]]' || \
 		GOBIN='$(abspath $(PEERS))' $(GO) install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO_VERSION) || echo 'could not install Centrifugo'
 
-.PHONY: bun
-bun:
+.PHONY: peer-settings
+peer-settings:
 	mkdir -p '$(PEERS)' && cp bench/rivals/peers/* '$(PEERS)'
+
+.PHONY: nats-peer
+nats-peer: peer-settings
+	$(MAKE) '$(NATS)' && cp -f '$(NATS)' '$(PEERS)/nats-server' || echo 'could not install NATS'
+
+.PHONY: bun
+bun: peer-settings
 	npm install --prefix '$(PEERS)' --no-save --no-audit --no-fund bun@$(BUN_VERSION) || echo 'could not install Bun'
 
 .PHONY: bench-peers
@@ -154,6 +164,7 @@ bench-quick: build rivals ## check that the benchmark suite runs; ignore its fig
 	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(REVISION)'
 	bin/sluicebench latency --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench distance --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+	bin/sluicebench age --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench fleet --quick --only '*' --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench return --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'

@@ -18,6 +18,9 @@
 // [Serial] profiles the relay under the same events and subscriptions, and adds up
 // the steps that only one core can do.
 //
+// [Age] compares a history that has turned over with an empty one, under a burst and under the
+// streams. It also counts the disk's requests for a cold file, and an idle relay's wake-ups.
+//
 // [Board] measures viewers of the session list. It runs in one process.
 //
 // [Return] measures readers that all come back at once. It runs in one process too,
@@ -44,4 +47,6 @@
 //     ends only below a rate that has failed twice.
 //   - FLEETLOAD-4: a peer that is reported with a history is measured only after that
 //     history has shown the events of the warm-up.
+//   - FLEETLOAD-5: a history is reported as full only if it has dropped events for space, and
+//     the disk's requests only if the measured process has read what the disk has.
 package fleetload

@@ -87,11 +87,16 @@ func (jetStream) frame(dst, message []byte) []byte { return load.AppendBinary(ds
 func (jetStream) ack() string { return `{"stream":` }
 
 func (jetStream) prepare(ctx context.Context, at asker, shape Shape) error {
+	return createStreams(ctx, at, shape, deployedHistoryBytes)
+}
+
+// createStreams gives each team a stream, with an equal part of maxBytes.
+func createStreams(ctx context.Context, at asker, shape Shape, maxBytes int64) error {
 	const config = `{"name":"%[1]s","subjects":["%[2]s%[1]s.>"],"storage":"file","persist_mode":"async","max_bytes":%[3]d,` +
 		`"republish":{"src":"%[2]s%[1]s.>","dest":"%[1]s.>"}}`
 	for i := range shape.Teams {
 		team := name('t', i)
-		_, err := askJetStream(ctx, at, "STREAM.CREATE."+team, fmt.Sprintf(config, team, storedPrefix, deployedHistoryBytes/shape.Teams))
+		_, err := askJetStream(ctx, at, "STREAM.CREATE."+team, fmt.Sprintf(config, team, storedPrefix, maxBytes/int64(shape.Teams)))
 		if err != nil {
 			return err
 		}
@@ -103,11 +108,11 @@ func (jetStream) prepare(ctx context.Context, at asker, shape Shape) error {
 func (jetStream) verify(ctx context.Context, at asker, shape Shape, dir string, events int) error {
 	stored := 0
 	for i := range shape.Teams {
-		messages, err := askJetStream(ctx, at, "STREAM.INFO."+name('t', i), "")
+		state, err := askJetStream(ctx, at, "STREAM.INFO."+name('t', i), "")
 		if err != nil {
 			return err
 		}
-		stored += messages
+		stored += state.Messages
 	}
 	if stored != events {
 		return fmt.Errorf("the streams have %d of %d events", stored, events)
@@ -135,12 +140,19 @@ func blockBytes(dir string) (size int64, err error) {
 	return size, err
 }
 
-// askJetStream makes a request about a stream, and returns its number of messages.
-func askJetStream(ctx context.Context, at asker, operation, body string) (messages int, err error) {
+// streamState is what a stream holds.
+type streamState struct {
+	Messages int
+	First    int `json:"first_seq"`
+	Last     int `json:"last_seq"`
+}
+
+// askJetStream makes a request about a stream, and returns its state.
+func askJetStream(ctx context.Context, at asker, operation, body string) (_ streamState, err error) {
 	request := appendPayload([]byte(natsConnect+"SUB answer 1\r\nPUB $JS.API."+operation+" answer"), []byte(body))
 	var reply struct {
 		Error *struct{ Description string }
-		State struct{ Messages int }
+		State streamState
 	}
 	_, err = at.Ask(ctx, "/", string(request), func(answer []byte) bool {
 		_, rest, _ := bytes.Cut(answer, []byte("MSG answer "))
@@ -148,10 +160,10 @@ func askJetStream(ctx context.Context, at asker, operation, body string) (messag
 		return json.NewDecoder(bytes.NewReader(payload)).Decode(&reply) == nil
 	})
 	if err != nil {
-		return 0, fmt.Errorf("%s: %w", operation, err)
+		return streamState{}, fmt.Errorf("%s: %w", operation, err)
 	}
 	if reply.Error != nil {
-		return 0, fmt.Errorf("%s: %s", operation, reply.Error.Description)
+		return streamState{}, fmt.Errorf("%s: %s", operation, reply.Error.Description)
 	}
-	return reply.State.Messages, nil
+	return reply.State, nil
 }

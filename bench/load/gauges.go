@@ -40,12 +40,16 @@ func RSSBytes(pid int) (int64, error) {
 type Activity struct {
 	Sleeps int64 // voluntary context switches of the threads that are alive
 	Writes int64 // calls of write(2) and its kin, for files too; send(2) is not counted
+
+	// These went from and to a disk. Reads from the page cache, and a tmpfs, do not count.
+	ReadBytes, WrittenBytes int64
 }
 
 // ActivityOf reads a process's counters in proc(5). One that cannot be read is 0.
 // Any goroutine.
 func ActivityOf(pid int) Activity {
-	a := Activity{Writes: counterIn(fmt.Sprintf("/proc/%d/io", pid), "\nsyscw:")}
+	io := fmt.Sprintf("/proc/%d/io", pid)
+	a := Activity{Writes: counterIn(io, "\nsyscw:"), ReadBytes: counterIn(io, "\nread_bytes:"), WrittenBytes: counterIn(io, "\nwrite_bytes:")}
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
 	for _, status := range threads {
 		a.Sleeps += counterIn(status, "\nvoluntary_ctxt_switches:")

@@ -77,6 +77,10 @@ func TestCommandLine(t *testing.T) {
 	f("neighbours --step 1ms --out "+t.TempDir(), exitUsage, "", "a step must")
 	f("profile --only nothing --relay "+os.Args[0]+" --out "+t.TempDir(), exitUsage, "", "nothing to run")
 
+	f("age --only old", exitUsage, "", "none of the parts")
+	f("age --size 1KiB", exitUsage, "", "at least 1MiB")
+	f("age --window 0s", exitUsage, "", "at least 100ms")
+
 	f("firehose --help", exitOK, "--quick", "")
 	f("firehose x", exitUsage, "", "takes no argument")
 	f("firehose --relay /nonexistent --out "+t.TempDir(), exitFailed, "", "no such file")
