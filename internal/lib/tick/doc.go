@@ -9,5 +9,5 @@
 // The first tick comes after at most one interval, so nothing happens later than with a
 // time.Ticker. It may come at once: do not use a tick as a timeout.
 //
-// The package has no state that changes, and starts no goroutine.
+// The package has no state that changes, and its functions run on the caller's goroutine.
 package tick
