@@ -30,6 +30,9 @@ type Conn struct {
 	// afterBegin, if set, gets the result of BEGIN, and so has the write lock if that is nil.
 	// Its error ends the transaction.
 	afterBegin func(error) error
+	// version is the data_version that a Watch last found on this connection.
+	version    int64
+	hasVersion bool
 }
 
 // Source returns a data source name for path, escaping special characters. The

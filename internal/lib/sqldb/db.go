@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -40,8 +41,8 @@ type Options struct {
 }
 
 // DB is an open SQLite file: one write connection and a pool of read
-// connections. Any goroutine may call Read, Snapshot and Guard.Check. The rest
-// belongs to one goroutine at a time, the writer.
+// connections. Any goroutine may call Read, Snapshot, Watch and Guard.Check. The
+// rest belongs to one goroutine at a time, the writer.
 type DB struct {
 	// Immutable after construction.
 	Guard   *FileGuard
@@ -49,6 +50,8 @@ type DB struct {
 	readers []*Conn
 	idle    chan *Conn
 	closed  chan struct{}
+
+	changes atomic.Uint64 // see Watch
 
 	// Owned by the writer.
 	Writer    *Conn

@@ -3,7 +3,6 @@ package historystore
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -32,8 +31,8 @@ func (l *Log) Follow(ctx context.Context, from uint64, deliver func(number uint6
 
 // FollowPast implements history.FleetLog.
 func (l *Log) FollowPast(ctx context.Context, from uint64, deliver func(uint64, [][]byte) error, hole func(history.Hole) error) error {
-	poll := time.NewTicker(l.cfg.PollInterval)
-	defer poll.Stop()
+	others := l.startPoller(ctx)
+	defer others.stop()
 	for woken := false; ctx.Err() == nil; {
 		own := l.latest.Load()
 		s := stretch{batches: own.batches, from: from, next: from + uint64(len(own.batches))}
@@ -43,8 +42,6 @@ func (l *Log) FollowPast(ctx context.Context, from uint64, deliver func(uint64, 
 				return err
 			}
 			l.stepFollower(ctx, s)
-		} else {
-			poll.Reset(l.cfg.PollInterval) // its number shows that no other relay has appended
 		}
 		if err := s.pass(deliver, hole); err != nil {
 			return err
@@ -53,10 +50,11 @@ func (l *Log) FollowPast(ctx context.Context, from uint64, deliver func(uint64, 
 		if from <= s.last {
 			continue
 		}
+		others.next.Store(from)
 		select {
 		case <-own.superseded:
 			woken = true
-		case <-poll.C:
+		case <-others.found:
 		case <-ctx.Done():
 		}
 	}

@@ -2,10 +2,12 @@ package historystore
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 // walLinger is how long trimmed rows may stay in the WAL. Emptying it more often
@@ -13,26 +15,55 @@ import (
 const walLinger = time.Minute
 
 // upkeep is the background goroutine.
+//
+// A full round decodes every fleet's share several times, so an idle log skips it. Work can
+// arise only from a commit, a call of wakeUpkeep, a row that expires, or an earlier round that
+// has left some: after an error, or to wait for a checkpoint.
 func (l *Log) upkeep(ctx context.Context) {
 	defer close(l.stopped)
-	tick := time.NewTicker(l.cfg.UpkeepInterval)
-	defer tick.Stop()
+	timer := time.NewTimer(l.cfg.UpkeepInterval)
+	defer timer.Stop()
+	file := l.db.Watch()
 	e := eraser{log: l}
 	f := forgetter{log: l}
 	for failing := false; ; {
+		hasWork := failing || e.last != 0 || l.guard.wantsSave()
 		select {
-		case <-tick.C:
+		case <-timer.C:
+			timer.Reset(tick.Until(l.cfg.UpkeepInterval))
 		case <-l.wake:
+			hasWork = true
 		case <-ctx.Done():
 			return
 		}
-		l.readMark() // another relay may have saved
-		err := errors.Join(l.retain(ctx), e.run(ctx), f.run(ctx), l.asWriter(ctx, l.checkFile))
+		var err error
+		if file.Changed() || hasWork || l.mayHaveExpired() {
+			l.readMark() // another relay may have saved
+			err = errors.Join(l.retain(ctx), e.run(ctx), f.run(ctx))
+		}
+		err = errors.Join(err, l.asWriter(ctx, l.checkFile))
 		if err != nil && !failing && ctx.Err() == nil {
 			l.cfg.Logger.Warn("cannot remove expired or deleted events from the history; retrying", "path", l.cfg.Path, "error", err)
 		}
 		failing = err != nil
 	}
+}
+
+// mayHaveExpired reports whether the first row is too old, or cannot be read.
+func (l *Log) mayHaveExpired() bool {
+	if l.cfg.MaxAge == 0 {
+		return false
+	}
+	var storedAt int64
+	err := l.db.Read(func(c *sqldb.Conn) (err error) {
+		storedAt, err = c.Int("SELECT stored_at FROM batches ORDER BY number LIMIT 1")
+		return err
+	})
+	if err != nil {
+		return !errors.Is(err, sql.ErrNoRows)
+	}
+	isMisdated := storedAt > l.cfg.Now().UnixMilli() // it may take the age of a later row (R854)
+	return isMisdated || l.tooOld(storedAt)
 }
 
 func (l *Log) wakeUpkeep() {
