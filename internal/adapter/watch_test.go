@@ -4,12 +4,15 @@ package adapter
 
 import (
 	"encoding/json"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -153,4 +156,47 @@ func TestKilledAgentIsFoundAfterARestart(t *testing.T) {
 	must(t, agent.Process.Kill())
 	poll.Until(t, "the end of the session", func() bool { return open() == 0 })
 	_ = agent.Wait()
+}
+
+func TestWorkerRestsOnlyWithoutOpenSessions(t *testing.T) {
+	r := newRig(t).withRelay(testToken)
+	s, err := newServer(r.cfg, func() {})
+	must(t, err)
+	defer s.closeWorkers()
+	tools := hooks.Tools()
+	w, err := s.worker(tools[slices.IndexFunc(tools, func(tool *hooks.Tool) bool { return tool.Name == testTool })])
+	must(t, err)
+	restsAfter := func(hook string) bool {
+		text, err := io.ReadAll(payload(hook, ""))
+		must(t, err)
+		must(t, w.submit(hooks.Origin{}, text, nil))
+		mapped, rests := make(chan struct{}), make(chan bool)
+		w.post(func() { close(mapped) })
+		<-mapped
+		poll.Until(t, "the events to be sent", func() bool { return w.box.Status().Pending == 0 })
+		w.post(func() {
+			w.watch()
+			rests <- w.resting
+		})
+		return <-rests
+	}
+	if restsAfter("SessionStart") {
+		t.Error("the worker rests while a session is open")
+	}
+	if !restsAfter("SessionEnd") {
+		t.Error("the worker does not rest after the last session")
+	}
+}
+
+func TestAnyJobEndsARest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &worker{jobs: make(chan func(), 1), resting: true, watchTimer: time.NewTimer(restInterval)}
+		w.jobs <- func() {}
+		w.next()
+		began := time.Now()
+		w.next()
+		if waited := time.Since(began); waited > watchInterval {
+			t.Errorf("the next watch comes %v after a job", waited)
+		}
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter/outbox"
 	"github.com/sluice-relay/sluice/internal/adapter/redact"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -44,6 +45,8 @@ type worker struct {
 	held       map[string]*hold // by question; the mapper bounds open questions
 	acks       Acks
 	dead       map[hooks.Process]bool // at the last check
+	watchTimer *time.Timer
+	resting    bool // watchTimer waits for restInterval
 	watchCount int
 	watched    time.Time // by the wall clock
 	usageState usageState
@@ -107,7 +110,9 @@ func (w *worker) run() {
 	w.restore()
 	w.restoreUsage()
 	w.noteSteered()
-	for job, tick := w.watch, time.Tick(watchInterval); job != nil; job = w.next(tick) {
+	w.watchTimer = time.NewTimer(watchInterval)
+	defer w.watchTimer.Stop()
+	for job := w.watch; job != nil; job = w.next() {
 		job()
 	}
 	w.apply(w.mapper.Close(time.Now()))
@@ -115,12 +120,20 @@ func (w *worker) run() {
 
 // next returns the next job. At each tick it queues a watch, behind the hooks
 // that have arrived.
-func (w *worker) next(tick <-chan time.Time) func() {
+//
+// Only a job can give the worker something to watch, so every job ends a rest.
+func (w *worker) next() func() {
 	for {
 		select {
 		case job := <-w.jobs:
+			if w.resting {
+				w.resting = false
+				w.watchTimer.Reset(tick.Until(watchInterval))
+			}
 			return job
-		case <-tick:
+		case <-w.watchTimer.C:
+			w.resting = false
+			w.watchTimer.Reset(tick.Until(watchInterval))
 			select {
 			case w.jobs <- w.watch:
 			default:

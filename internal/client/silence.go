@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/client/transport"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 // Heartbeat is the interval that the commands ask a relay for.
@@ -31,7 +32,7 @@ func (r *Relay) UntilClockJump(ctx context.Context) (context.Context, context.Ca
 	ctx, cancel := context.WithCancelCause(ctx)
 	last := r.clockOffset()
 	go func() {
-		for Pause(ctx, time.Second) == nil {
+		for Pause(ctx, tick.Until(time.Second)) == nil {
 			offset := r.clockOffset()
 			if (offset - last).Abs() > minClockJump {
 				r.HTTP.CloseIdleConnections()

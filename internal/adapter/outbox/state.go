@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -73,7 +74,7 @@ func hash(name string) uint64 {
 // maintain saves the state and removes finished sessions until ctx ends.
 func (o *Outbox) maintain(ctx context.Context) {
 	failing := false
-	for client.Pause(ctx, client.SaveEvery) == nil {
+	for wait := client.SaveEvery; client.Pause(ctx, wait) == nil; wait = tick.Until(client.SaveEvery) {
 		err := o.save()
 		if err != nil && !failing {
 			o.cfg.Log.Warn("cannot save the state of the event log", "error", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -266,7 +267,7 @@ func (s *stream) takeBack() {
 // drive is the loop of a connection.
 func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done bool, err error) {
 	heard := time.Now()
-	alarm := time.NewTicker(time.Second)
+	alarm := time.NewTimer(time.Second)
 	defer alarm.Stop()
 	for {
 		conn.wire.Watchdog.SetLimit(s.silenceLimit())
@@ -305,6 +306,7 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 				return false, s.broken(in, err)
 			}
 		case <-alarm.C:
+			alarm.Reset(tick.Until(time.Second))
 			if idle && time.Since(heard) > s.pingInterval() {
 				if err := conn.write(ctx, []byte(`{"type":"ping"}`)); err != nil {
 					return false, s.broken(in, err)
