@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/share"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -93,11 +94,12 @@ func (j *Journal) First() uint64 {
 
 // followTrims keeps the index and the cache in step with retention, and frees what is idle.
 func (j *Journal) followTrims() {
-	tick := time.NewTicker(trimPoll)
-	defer tick.Stop()
+	timer := time.NewTimer(trimPoll)
+	defer timer.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-timer.C:
+			timer.Reset(tick.Until(trimPoll))
 		case <-j.ctx.Done():
 			return
 		}

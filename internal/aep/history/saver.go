@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 	"github.com/sluice-relay/sluice/internal/lib/fields"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -121,11 +122,12 @@ func (j *Journal) keepSaving() {
 	if store == nil {
 		return
 	}
-	tick := time.NewTicker(savePoll)
-	defer tick.Stop()
+	timer := time.NewTimer(savePoll)
+	defer timer.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-timer.C:
+			timer.Reset(tick.Until(savePoll))
 		case <-j.saver.wake:
 		case <-j.ctx.Done():
 			return

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -136,11 +137,12 @@ func (s *Service) goLocked(f func()) {
 }
 
 func (s *Service) upkeep() {
-	tick := time.NewTicker(upkeepInterval)
-	defer tick.Stop()
+	timer := time.NewTimer(upkeepInterval)
+	defer timer.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-timer.C:
+			timer.Reset(tick.Until(upkeepInterval))
 		case <-s.stopping:
 			return
 		}

@@ -3,6 +3,8 @@ package aepwsstore
 import (
 	"errors"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -42,7 +44,8 @@ func (w *writer) clearFailure() {
 // watch is the writer's periodic work: it follows other relays, notices a
 // database that was taken away, and retries one that has failed.
 func (w *writer) watch() {
-	w.pollAt = time.Now().Add(w.l.cfg.PollInterval)
+	wait := tick.Until(w.l.cfg.PollInterval)
+	w.pollAt = time.Now().Add(wait)
 	err := w.poll()
 	switch {
 	case w.l.Failure() == nil:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 // Store is the database of the sync relay. Any goroutine may call its methods;
@@ -176,7 +177,7 @@ const resumeInterval = time.Minute
 // maintain starts compactions when they are due, counted from the stored last
 // run (S37), and repeats failed sweeps.
 func (s *Store) maintain(lastRun time.Time) {
-	resume := time.NewTicker(resumeInterval)
+	resume := time.NewTimer(resumeInterval)
 	defer resume.Stop()
 	compact := time.NewTimer(time.Hour)
 	defer compact.Stop()
@@ -191,6 +192,7 @@ func (s *Store) maintain(lastRun time.Time) {
 		case <-s.stop:
 			return
 		case <-resume.C:
+			resume.Reset(tick.Until(resumeInterval))
 			s.submit(resumeRequest{}, func(error) {})
 		case <-compact.C:
 			// A failed run also waits a whole interval: retrying sooner would not fix a

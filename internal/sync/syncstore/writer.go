@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 // The default of Config.GroupCount, and the limits of a slice (S38). A slice is one
@@ -68,7 +69,7 @@ func (w *writer) now() time.Time { return w.s.cfg.Now() }
 
 // run is the writer's goroutine: groups and slices take turns.
 func (w *writer) run() {
-	watch := time.NewTicker(watchInterval)
+	watch := time.NewTimer(watchInterval)
 	defer watch.Stop()
 	var backup lockYielder
 	w.writes.Run(w, func(idle bool) {
@@ -76,12 +77,14 @@ func (w *writer) run() {
 			select {
 			case <-w.writes.Ready():
 			case <-watch.C:
+				watch.Reset(tick.Until(watchInterval))
 				w.watch()
 			}
 			return
 		}
 		select {
 		case <-watch.C:
+			watch.Reset(tick.Until(watchInterval))
 			w.watch()
 			backup.yield(w.db)
 		default:

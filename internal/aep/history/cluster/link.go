@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -100,14 +101,15 @@ func (c *watchedConn) Close() error {
 }
 
 func (c *watchedConn) watch() {
-	ticker := time.NewTicker(sampleInterval)
-	defer ticker.Stop()
+	timer := time.NewTimer(sampleInterval)
+	defer timer.Stop()
 	var quiet, unheard int64
 	for backlog := 0; ; {
 		select {
 		case <-c.closed:
 			return
-		case <-ticker.C:
+		case <-timer.C:
+			timer.Reset(tick.Until(sampleInterval))
 		}
 		// A queue that grows proves nothing: a dead connection takes writes too.
 		previous := backlog
