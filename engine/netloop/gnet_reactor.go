@@ -6,6 +6,7 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"github.com/panjf2000/gnet/v2"
 	"golang.org/x/sys/unix"
@@ -78,8 +79,11 @@ func (r *reactor) mayHaveInput() bool {
 	if set == nil {
 		return true
 	}
-	ready, err := unix.Poll([]unix.PollFd{{Fd: int32(*set), Events: unix.POLLIN}}, 0)
-	return ready != 0 || err != nil
+	// The call does not wait, so it is raw. An ordinary one would wake Go's monitor thread.
+	fd := unix.PollFd{Fd: int32(*set), Events: unix.POLLIN}
+	var noWait unix.Timespec
+	ready, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&fd)), 1, uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
+	return ready != 0 || errno != 0
 }
 
 // queueClose puts c on the list of connections to close. Loop only.

@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -110,14 +109,6 @@ func (r *Relay) openCertificates() (err error) {
 	d.certs = d.acme
 	r.log.Info("certificates come by ACME, under the authority's terms of service", "directory", t.Directory)
 	return nil
-}
-
-// runACME obtains and renews certificates until the relay has stopped.
-func (r *Relay) runACME() {
-	ctx, cancel := context.WithCancel(context.Background())
-	go r.layers.acme.Run(ctx)
-	<-r.served
-	cancel()
 }
 
 // crowded reports whether the connections are within an eighth of their cap.

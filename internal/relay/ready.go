@@ -2,10 +2,12 @@ package relay
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/lib/tick"
 	"github.com/sluice-relay/sluice/internal/surface"
 
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -99,7 +101,7 @@ func (r *Relay) serveReady(x *serve.Exchange) {
 // startHeartbeat starts the heartbeat. It runs only once somebody watches the relay,
 // because extra turns hide a missed wake-up from tests.
 func (r *Relay) startHeartbeat() time.Time {
-	go r.host.Every(heartbeatInterval, r.heartbeat)
+	go r.untilStopped(func(ctx context.Context) { tick.Poll(ctx, heartbeatInterval, r.heartbeat) })
 	return time.Now()
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // startTwoLoops starts a relay for tests that reach into its loops.
@@ -31,6 +32,27 @@ func startTwoLoops(t *testing.T) *Relay {
 		}
 	})
 	return r
+}
+
+// Covers R4560.
+func TestIdleLoopsStayReadyWithoutTurns(t *testing.T) {
+	t.Parallel()
+	r := startTwoLoops(t)
+	r.heartbeatStart()
+	l := r.host.Workers[0].Loop()
+	// So many probes span more than a second, and so a tick of all other periodic work.
+	const probes = 8
+	quiet, turns, last := 0, l.Turns(), l.LastTurn()
+	poll.Until(t, "probes without a turn", func() bool {
+		if now := l.LastTurn(); !now.Equal(last) {
+			last = now
+			quiet++
+		}
+		if now := l.Turns(); now != turns {
+			turns, quiet = now, 0
+		}
+		return quiet >= probes && r.Ready() == nil
+	})
 }
 
 // R17: a stuck loop makes the relay unready until it turns again.

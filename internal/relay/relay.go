@@ -213,7 +213,7 @@ func (r *Relay) Start() (err error) {
 	go r.watchErasures()
 	go r.watchUnusedFiles()
 	if r.layers.acme != nil {
-		go r.runACME()
+		go r.untilStopped(r.layers.acme.Run)
 	}
 	if r.files.Watching() {
 		go r.watchFiles()
@@ -222,6 +222,14 @@ func (r *Relay) Start() (err error) {
 		go r.watchAccess()
 	}
 	return err
+}
+
+// untilStopped starts run, and ends its context when the relay has stopped.
+func (r *Relay) untilStopped(run func(context.Context)) {
+	ctx, cancel := context.WithCancel(context.Background())
+	go run(ctx)
+	<-r.served
+	cancel()
 }
 
 // Monitor returns the source of the relay's numbers.
