@@ -2,6 +2,7 @@ package firehoseserver
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -41,6 +42,9 @@ type feed struct {
 	batch batch // for the consumer being served
 
 	deliveries int64
+
+	// Atomic. hasBehind is len(behind) > 0, for Surface.Tick.
+	hasBehind atomic.Bool
 }
 
 func newFeed(w *serve.Worker, ring *stream.Ring) *feed {
@@ -70,6 +74,7 @@ func (f *feed) add(c *consumer, pos stream.Pos) {
 		f.lowest = pos
 	}
 	f.behind = append(f.behind, c)
+	f.hasBehind.Store(true)
 	c.peer.NotifyDrained()
 }
 
@@ -80,6 +85,7 @@ func (f *feed) take(c *consumer) {
 	f.behind[c.at].at = c.at
 	f.behind[last] = nil
 	f.behind = f.behind[:last]
+	f.hasBehind.Store(last > 0)
 	c.at = notBehind
 }
 

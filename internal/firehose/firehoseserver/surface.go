@@ -121,10 +121,14 @@ func (s *Surface) Wake() {
 }
 
 // Tick releases the frames that no consumer needed at its loop's last pass, and
-// makes the loops sweep. Call it at least twice a second, so that a sweep takes
-// effect within a second (F33).
+// makes the loops sweep that have consumers who are behind. Call it at least twice
+// a second, so that a sweep takes effect within a second (F33).
 func (s *Surface) Tick() {
-	s.Wake()
+	for _, f := range s.feeds {
+		if f.hasBehind.Load() {
+			f.w.Loop().Wake()
+		}
+	}
 	s.parts.Ring.Tick()
 }
 
