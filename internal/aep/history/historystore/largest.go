@@ -84,7 +84,7 @@ func (t *totals) largestFirst(measure func(size) int64) []holder {
 }
 
 // oldestOf returns a holder's oldest rows that are not spared. It returns at least one if there is
-// any, and more until they add up to atLeast bytes, pass the number upTo, or their block ends.
+// any, and more until they add up to atLeast bytes, pass the number upTo, or the known tags end.
 func (t *totals) oldestOf(c *sqldb.Conn, h holder, atLeast int64, upTo uint64) ([]oldRow, error) {
 	end := min(t.spared, t.last+1)
 	if h.name == markersHolder { // a marker hides its session until that is erased

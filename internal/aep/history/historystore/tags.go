@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// blockRows is how many consecutive numbers are tagged at once.
-	blockRows = 256
-	// maxBlocks bounds the tags to 1 MiB. Trimming a holder needs one block at a time.
-	maxBlocks = 2048
+	// blockRows is how many consecutive numbers are tagged at once. Each row may cost a request
+	// to the disk, for which the commit waits.
+	blockRows = 16
+	// maxBlocks bounds the tags to about 2 MiB. Trimming a holder needs one block at a time.
+	maxBlocks = 16384
 )
 
 // rowTags remembers whose rows a trim has passed. The file has no exact index of a holder's rows
@@ -27,29 +28,33 @@ type rowTags struct {
 // tagOf is never 0, which stands for no row.
 func tagOf(holder []byte) uint16 { return max(uint16(crc32.ChecksumIEEE(holder)), 1) }
 
-// find returns the numbers in [from, end) that may be a holder's rows. It looks only at the block
-// of from, and next says where to go on. No later append may get a number below end.
+// find returns the first numbers in [from, end) that may be a holder's rows, and where to go on.
+// Once it has one, it reads no further block. No later append may get a number below end.
 func (g *rowTags) find(c *sqldb.Conn, holder string, from, end uint64) (numbers []uint64, next uint64, err error) {
-	first := from - from%blockRows
-	next = min(first+blockRows, end)
-	tags, err := g.block(c, first, next)
-	if err != nil {
-		return nil, 0, err
-	}
 	want := tagOf([]byte(holder))
-	for number := from; number < next; number++ {
-		if tags[number-first] == want {
-			numbers = append(numbers, number)
+	for next = from; next < end; {
+		first := next - next%blockRows
+		blockEnd := min(first+blockRows, end)
+		tags := g.blocks[first]
+		if first+uint64(len(tags)) < blockEnd {
+			if len(numbers) > 0 {
+				break
+			}
+			if tags, err = g.readBlock(c, first, blockEnd); err != nil {
+				return nil, 0, err
+			}
+		}
+		for ; next < blockEnd; next++ {
+			if tags[next-first] == want {
+				numbers = append(numbers, next)
+			}
 		}
 	}
 	return numbers, next, nil
 }
 
-// block returns the tags of the block that begins at first, at least up to the number end.
-func (g *rowTags) block(c *sqldb.Conn, first, end uint64) ([]uint16, error) {
-	if tags := g.blocks[first]; first+uint64(len(tags)) >= end {
-		return tags, nil
-	}
+// readBlock keeps and returns the tags of the block that begins at first, at least up to the number end.
+func (g *rowTags) readBlock(c *sqldb.Conn, first, end uint64) ([]uint16, error) {
 	tags := make([]uint16, blockRows)
 	known := end - first
 	const query = "SELECT number, " + holderColumn + " FROM batches WHERE number >= ? AND number < ?"

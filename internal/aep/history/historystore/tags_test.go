@@ -25,7 +25,7 @@ func TestFleetsWithTheSameTagStayApart(t *testing.T) {
 
 func TestLaterTrimsReuseTheTags(t *testing.T) {
 	l := stepped(t, 600*1000)
-	for range 3 * blockRows / 2 {
+	for range 301 {
 		commit(t, l, slices.Concat(sized(1, "b", 1000), sized(1, "g", 1000))...)
 	}
 	before := state(t, l).First
@@ -34,6 +34,26 @@ func TestLaterTrimsReuseTheTags(t *testing.T) {
 	after := l.committed.totals.tags.blocks[0]
 	if state(t, l).First == before || len(tags) == 0 || &after[0] != &tags[0] {
 		t.Error("the next trim has not used the same tags")
+	}
+}
+
+// Covers R4540. Old rows are often on the disk, and a large one costs a request.
+func TestATrimReadsFewRowsBeyondThoseThatItDrops(t *testing.T) {
+	l := stepped(t, 600*1000)
+	for range 301 {
+		batches := slices.Concat(sized(1, "b", 1000), sized(1, "g", 1000))
+		for i := range batches {
+			batches[i].Parts[0].Data = make([]byte, sqldb.PageBytes)
+		}
+		commit(t, l, batches...)
+	}
+	wantRowCount(t, l, 600)
+	read := 0
+	for _, tags := range l.committed.totals.tags.blocks {
+		read += len(tags)
+	}
+	if read > 20 {
+		t.Errorf("read %d rows to drop two", read)
 	}
 }
 
