@@ -9,8 +9,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// RunKernelTimer calls step after first and then once per interval, without the runtime's
-// timers. It returns before ctx ends if it cannot use a timerfd, as for lack of descriptors.
+const (
+	// A process is busy if it has used more than 1/busyShare of a core since the last step.
+	busyShare = 20
+	// busyWaits is for how many steps it then counts as busy.
+	busyWaits = 10
+)
+
+// RunKernelTimer calls step after first and then once per interval. It returns before ctx ends
+// if it cannot use a timerfd, as for lack of descriptors.
+//
+// Only an idle process waits on the timerfd. A busy one uses the runtime's timers, because there
+// a goroutine whose descriptor is ready queues behind all others, for up to most of a second.
 func RunKernelTimer(ctx context.Context, first, interval time.Duration, step func()) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
@@ -27,11 +37,34 @@ func RunKernelTimer(ctx context.Context, first, interval time.Duration, step fun
 	}
 	defer context.AfterFunc(ctx, func() { _ = timer.Close() })() // ends the read
 	conn, err := timer.SyscallConn()
-	for err == nil && ctx.Err() == nil {
-		if err = conn.Read(takeExpiry); err == nil {
-			step()
+	origin, used := time.Now().Add(first-interval), processorTime()
+	for busyFor := 1; err == nil; {
+		if busyFor > 0 {
+			busyFor--
+			select {
+			case <-time.After(interval - time.Since(origin)%interval):
+			case <-ctx.Done():
+			}
+			err = conn.Control(func(fd uintptr) { takeExpiry(fd) })
+		} else {
+			err = conn.Read(takeExpiry)
+		}
+		if err != nil || ctx.Err() != nil {
+			return
+		}
+		step()
+		before := used
+		if used = processorTime(); used-before > interval/busyShare {
+			busyFor = busyWaits
 		}
 	}
+}
+
+// processorTime returns what all threads have used. The call is raw, like that of takeExpiry.
+func processorTime() time.Duration {
+	var t unix.Timespec
+	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_PROCESS_CPUTIME_ID, uintptr(unsafe.Pointer(&t)), 0) // else 0: idle
+	return time.Duration(t.Nano())
 }
 
 // takeExpiry reports whether a timerfd has expired since the last call. It cannot block, so it

@@ -8,7 +8,8 @@ import (
 )
 
 // Poll is Every for the few intervals that are far below a second. On Linux it holds a
-// descriptor, and wakes far fewer threads.
+// descriptor, and wakes far fewer threads of an idle process. Where a call must never be late, use
+// Every: if an idle process suddenly uses all its cores, one call can be.
 //
 // There the runtime waits for its timers in whole milliseconds. So it wakes too early, and then
 // too late, and meanwhile its monitor thread spins, because a timer is overdue. A kernel timer

@@ -2,6 +2,9 @@ package tick
 
 import (
 	"context"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,4 +43,38 @@ func TestPollFollowsTheClockOfABubble(t *testing.T) {
 			t.Errorf("%d calls in a second, want 20", calls)
 		}
 	})
+}
+
+// Covers R809: in a busy runtime, a goroutine that waits on a descriptor gets its turn late.
+func TestPollKeepsUpInABusyProcess(t *testing.T) {
+	const interval, ticks = 25 * time.Millisecond, 40
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	var polls atomic.Int64
+	running.Go(func() { Poll(ctx, interval, func() { polls.Add(1) }) })
+	for range 8 {
+		work := make(chan struct{})
+		running.Go(func() {
+			defer close(work)
+			for ctx.Err() == nil {
+				work <- struct{}{}
+			}
+		})
+		running.Go(func() {
+			for range work {
+				continue
+			}
+		})
+	}
+	calls := 0
+	Every(interval, ctx.Done(), func() {
+		if calls++; calls == ticks {
+			cancel()
+		}
+	})
+	running.Wait()
+	if got := polls.Load(); got < ticks*2/3 {
+		t.Errorf("%d polls during %d ticks", got, ticks)
+	}
 }
