@@ -6,7 +6,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
-	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -15,8 +14,6 @@ const (
 	// sleepGap between two watches means that the machine has slept, and for so long
 	// that the relay may have given up on the connection.
 	sleepGap = 30 * time.Second
-	// restInterval replaces watchInterval while there is nothing to watch but the clock.
-	restInterval = time.Second
 )
 
 // watch finds out what no hook reports. It runs as a job every watchInterval.
@@ -37,16 +34,6 @@ func (w *worker) watch() {
 		w.watchProcesses()
 		w.addUnnamedUsage()
 	}
-	if w.mayRest() {
-		w.resting = true
-		w.watchTimer.Reset(tick.Until(restInterval))
-	}
-}
-
-// mayRest reports whether a watch has nothing to find until the next job. Unsent events
-// count, because they may be waiting on a connection that has died in the machine's sleep.
-func (w *worker) mayRest() bool {
-	return !w.mapper.NeedsWatching() && len(w.held) == 0 && len(w.daemons.links) == 0 && w.box.Status().Pending == 0
 }
 
 // hasSlept reports whether the last call was more than sleepGap ago. It goes by the

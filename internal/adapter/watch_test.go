@@ -4,7 +4,6 @@ package adapter
 
 import (
 	"encoding/json"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -158,45 +157,21 @@ func TestKilledAgentIsFoundAfterARestart(t *testing.T) {
 	_ = agent.Wait()
 }
 
-func TestWorkerRestsOnlyWithoutOpenSessions(t *testing.T) {
-	r := newRig(t).withRelay(testToken)
-	s, err := newServer(r.cfg, func() {})
-	must(t, err)
-	defer s.closeWorkers()
-	tools := hooks.Tools()
-	w, err := s.worker(tools[slices.IndexFunc(tools, func(tool *hooks.Tool) bool { return tool.Name == testTool })])
-	must(t, err)
-	restsAfter := func(hook string) bool {
-		text, err := io.ReadAll(payload(hook, ""))
-		must(t, err)
-		must(t, w.submit(hooks.Origin{}, text, nil))
-		mapped, rests := make(chan struct{}), make(chan bool)
-		w.post(func() { close(mapped) })
-		<-mapped
-		poll.Until(t, "the events to be sent", func() bool { return w.box.Status().Pending == 0 })
-		w.post(func() {
-			w.watch()
-			rests <- w.resting
-		})
-		return <-rests
-	}
-	if restsAfter("SessionStart") {
-		t.Error("the worker rests while a session is open")
-	}
-	if !restsAfter("SessionEnd") {
-		t.Error("the worker does not rest after the last session")
-	}
-}
-
-func TestAnyJobEndsARest(t *testing.T) {
+// Covers R2854: only a watch notices the machine's sleep, also while no session is open.
+func TestIdleWorkerWatchesAtEachInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &worker{jobs: make(chan func(), 1), resting: true, watchTimer: time.NewTimer(restInterval)}
-		w.jobs <- func() {}
-		w.next()
-		began := time.Now()
-		w.next()
-		if waited := time.Since(began); waited > watchInterval {
-			t.Errorf("the next watch comes %v after a job", waited)
+		const watches = 40
+		s, err := newServer(newRig(t).cfg, func() {})
+		must(t, err)
+		defer s.closeWorkers()
+		tools := hooks.Tools()
+		w, err := s.worker(tools[slices.IndexFunc(tools, func(tool *hooks.Tool) bool { return tool.Name == testTool })])
+		must(t, err)
+		time.Sleep(watches * watchInterval)
+		count := make(chan int)
+		w.post(func() { count <- w.watchCount })
+		if got := <-count; got < watches {
+			t.Errorf("%d watches in %d intervals", got, watches)
 		}
 	})
 }

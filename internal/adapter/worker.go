@@ -45,8 +45,6 @@ type worker struct {
 	held       map[string]*hold // by question; the mapper bounds open questions
 	acks       Acks
 	dead       map[hooks.Process]bool // at the last check
-	watchTimer *time.Timer
-	resting    bool // watchTimer waits for restInterval
 	watchCount int
 	watched    time.Time // by the wall clock
 	usageState usageState
@@ -110,9 +108,9 @@ func (w *worker) run() {
 	w.restore()
 	w.restoreUsage()
 	w.noteSteered()
-	w.watchTimer = time.NewTimer(watchInterval)
-	defer w.watchTimer.Stop()
-	for job := w.watch; job != nil; job = w.next() {
+	timer := time.NewTimer(watchInterval)
+	defer timer.Stop()
+	for job := w.watch; job != nil; job = w.next(timer) {
 		job()
 	}
 	w.apply(w.mapper.Close(time.Now()))
@@ -120,20 +118,13 @@ func (w *worker) run() {
 
 // next returns the next job. At each tick it queues a watch, behind the hooks
 // that have arrived.
-//
-// Only a job can give the worker something to watch, so every job ends a rest.
-func (w *worker) next() func() {
+func (w *worker) next(timer *time.Timer) func() {
 	for {
 		select {
 		case job := <-w.jobs:
-			if w.resting {
-				w.resting = false
-				w.watchTimer.Reset(tick.Until(watchInterval))
-			}
 			return job
-		case <-w.watchTimer.C:
-			w.resting = false
-			w.watchTimer.Reset(tick.Until(watchInterval))
+		case <-timer.C:
+			timer.Reset(tick.Until(watchInterval))
 			select {
 			case w.jobs <- w.watch:
 			default:

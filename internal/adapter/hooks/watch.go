@@ -10,16 +10,6 @@ import (
 // Less than 0.5 s was measured.
 const statusLag = 3 * time.Second
 
-// NeedsWatching reports whether time, a file or a process's end can lead to an event.
-func (m *Mapper) NeedsWatching() bool {
-	for _, s := range m.sessions {
-		if !s.Ended {
-			return true
-		}
-	}
-	return len(m.awaited) > 0 || len(m.meter.early) > 0
-}
-
 // EndKilled ends the sessions whose process has died.
 func (m *Mapper) EndKilled(died func(Process) bool, now time.Time) Result {
 	c := &call{mapper: m, now: now}
