@@ -10,7 +10,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/sluice-relay/sluice/internal/lib/platform"
-	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
 const (
@@ -101,15 +100,14 @@ func (c *watchedConn) Close() error {
 }
 
 func (c *watchedConn) watch() {
-	timer := time.NewTimer(sampleInterval)
-	defer timer.Stop()
+	ticker := time.NewTicker(sampleInterval)
+	defer ticker.Stop()
 	var quiet, unheard int64
 	for backlog := 0; ; {
 		select {
 		case <-c.closed:
 			return
-		case <-timer.C:
-			timer.Reset(tick.Until(sampleInterval))
+		case <-ticker.C:
 		}
 		// A queue that grows proves nothing: a dead connection takes writes too.
 		previous := backlog
