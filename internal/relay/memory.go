@@ -30,9 +30,10 @@ func newMemoryWatch(r *Relay) *memoryWatch {
 		soft = 0
 	}
 	w.guard = memory.NewGuard(r.cfg.Memory, soft, w.meter.Measure, memory.Actions{
-		Short: w.noteShort,
-		Free:  w.free,
-		Tick:  func() { w.trim(false) },
+		Short:    w.noteShort,
+		Free:     w.free,
+		Tick:     func() { w.trim(false) },
+		HasConns: func() bool { return r.server.Conns() > 0 },
 	})
 	return w
 }

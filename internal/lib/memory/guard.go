@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"context"
 	"runtime/debug"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,8 @@ type Actions struct {
 	Free func() bool
 	// Tick is called at each look, to enforce budgets that several holders share.
 	Tick func()
+	// HasConns reports whether any connection is open.
+	HasConns func() bool
 }
 
 // Guard keeps a process within its plan (R2795, R2796).
@@ -65,16 +68,29 @@ func (g *Guard) Shortages() int64 { return g.shortages.Load() }
 
 // Run guards until stop is closed. The plan must have a limit.
 func (g *Guard) Run(stop <-chan struct{}) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() {
+		<-stop
+		cancel()
+	}()
+	g.lookUntilCalm(stop)
+	tick.Poll(ctx, maxInterval, func() { g.lookUntilCalm(stop) })
+}
+
+// lookUntilCalm looks once, and again for as long as tick.Poll might be too late: memory is
+// about to run out, or a connection is open, which can make the process busy at any time.
+func (g *Guard) lookUntilCalm(stop <-chan struct{}) {
 	for {
-		select {
-		case now := <-timer.C:
-			wait := g.look(now)
-			if wait == maxInterval {
-				wait = tick.Until(maxInterval)
+		wait := g.look(time.Now())
+		if wait == maxInterval {
+			if !g.act.HasConns() {
+				return
 			}
-			timer.Reset(wait)
+			wait = tick.Until(maxInterval)
+		}
+		select {
+		case <-time.After(wait):
 		case <-stop:
 			return
 		}
