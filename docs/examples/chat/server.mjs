@@ -29,7 +29,7 @@ const sessionOf = (user, id) => `${encodeURIComponent(user)}:${id}`;
 app.post("/chats/:id{[\\w-]{1,64}}", async (c) => {
 	const { user } = c.var;
 	const body = await c.req.json().catch(() => null);
-	const post = { session: sessionOf(user, c.req.param("id")), attributes: { chatuser: user }, body };
+	const post = { session: sessionOf(user, c.req.param("id")), attributes: { chatuser: user, sluiceperson: user }, body };
 	return chats.start(post, (turn) => reply(user, turn));
 });
 
