@@ -27,6 +27,11 @@ export interface Post {
 	attributes?: SessionOptions["attributes"];
 	/** The request's parsed JSON. A string is a prompt's text, as the copied transport of 1.3.0 posts it. Limit its size yourself. */
 	body: unknown;
+	/**
+	 * The host's way to wait for work after a response, such as `after` of Next.js. It is called without a `this`.
+	 * Its promise resolves once the relay has confirmed the run's end, or at most 60 s after the reply is over. It never rejects.
+	 */
+	waitUntil?: (promise: Promise<void>) => void;
 }
 
 /** One run of a chat. Its functions need no `this`. */

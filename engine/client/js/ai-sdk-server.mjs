@@ -16,6 +16,8 @@ const closingText = "The server is restarting. Try again.";
 const noRelayText = "The server cannot reach the relay. Try again.";
 /** How long close waits for the aborted replies to be saved, and then for the relay to confirm their ends. */
 const closingTime = 4000;
+/** How long a host is kept waiting for the last save and the relay, once a reply is over. It outlasts the client's default timeout. */
+const endingTime = 60_000;
 
 /** @implements {api.Chats<any>} */
 export class Chats {
@@ -41,13 +43,21 @@ export class Chats {
 	}
 
 	/** @param {api.Post} post @param {api.Generate<any>} generate */
-	async start({ session, attributes, body }, generate) {
+	async start({ session, attributes, body, waitUntil = () => {} }, generate) {
 		demand(typeof session === "string" && session !== "", "session must be the name of the chat's session");
+		demand(typeof waitUntil === "function", "waitUntil must be a function that takes a promise");
 		try {
 			if (this.#closed) throw new Refusal(503, closingText);
 			const posted = parsePost(body);
 			if (this.#slots.has(session)) throw new Refusal(409, busyText);
-			return Response.json({ run: await this.#occupy(session, attributes, posted, generate) });
+			/** @type {(ended: Promise<void>) => void} */
+			let settle = () => {};
+			waitUntil(new Promise((resolve) => { settle = resolve; })); // first, so that nothing has begun if the host throws
+			/** @type {Slot} */
+			const slot = {};
+			const occupied = this.#occupy(session, attributes, posted, generate, slot);
+			settle(this.#confirmEnd(slot, occupied));
+			return Response.json({ run: await occupied });
 		} catch (error) {
 			if (!(error instanceof Refusal)) throw error;
 			return new Response(error.message, { status: error.status });
@@ -73,10 +83,8 @@ export class Chats {
 		await atMost(sluice.close().catch(report), closingTime);
 	}
 
-	/** Holds the chat's slot until its reply has ended. @param {string} name @param {api.Post["attributes"]} attributes @param {Posted} posted @param {api.Generate<any>} generate */
-	async #occupy(name, attributes, posted, generate) {
-		/** @type {Slot} */
-		const slot = {};
+	/** Holds the chat's slot until its reply has ended. @param {string} name @param {api.Post["attributes"]} attributes @param {Posted} posted @param {api.Generate<any>} generate @param {Slot} slot */
+	async #occupy(name, attributes, posted, generate, slot) {
 		this.#slots.set(name, slot);
 		const opening = this.#open(name, attributes, posted, slot);
 		slot.done = opening.then((run) => run.perform(generate), () => {}).finally(() => this.#slots.delete(name));
@@ -86,6 +94,17 @@ export class Chats {
 			await slot.done;
 			throw error;
 		}
+	}
+
+	/** Waits until the relay has all that a post has caused, so that the host may freeze or end the process (R4620). @param {Slot} slot @param {Promise<string>} occupied */
+	async #confirmEnd(slot, occupied) {
+		const { sluice, report } = this.#worker;
+		await occupied.then(() => slot.run?.over, () => {}); // start gives the failure to its caller
+		const confirmed = Promise.resolve(slot.done).then(() => sluice.flush()).catch((error) => {
+			// The client reports a refusal itself, and close reports what it could not deliver.
+			if (error?.kind !== "refused" && !this.#closed) report(error);
+		});
+		await atMost(confirmed, endingTime);
 	}
 
 	/** Saves the post, and publishes the run's start. @param {string} name @param {api.Post["attributes"]} attributes @param {Posted} posted @param {Slot} slot */

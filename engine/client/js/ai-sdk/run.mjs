@@ -63,6 +63,8 @@ export class Run {
 	/** @param {Worker} worker @param {Session} session @param {string} id @param {Accepted} accepted */
 	constructor(worker, session, id, accepted) {
 		this.id = id;
+		/** Resolves when the reply has ended or is aborted. Its last save and its end may still be under way. */
+		this.over = new Promise((resolve) => this.#turn.signal.addEventListener("abort", resolve));
 		this.#worker = worker;
 		this.#session = session;
 		this.#accepted = accepted;

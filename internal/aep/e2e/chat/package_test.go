@@ -43,6 +43,11 @@ func TestThePackageOutlastsWorkersAndRelays(t *testing.T) {
 	runPackageCases(t, "package_outages.mjs")
 }
 
+// Covers R4620.
+func TestThePackageOutlastsDeploys(t *testing.T) {
+	runPackageCases(t, "package_deploys.mjs")
+}
+
 // runPackageCases runs the cases of one script in Node, against the packed
 // client, the real SDK and a relay that the script can restart.
 // SLUICE_CASE selects cases by a part of their names.
