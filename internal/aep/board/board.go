@@ -24,7 +24,7 @@ var routeName = []byte(Route)
 var Page = sync.OnceValue(func() *webkit.Page {
 	p := webkit.Load(files)
 	script := p.Assets["main.mjs"].ContentType
-	p.Assets["digest.mjs"] = webkit.File{ContentType: script, Body: digestModule(js.Module())}
+	p.Assets["digest.mjs"] = webkit.File{ContentType: script, Body: []byte(js.DigestModule())}
 	// The page does not load it, but others may: a proxy may pass only /board/.
 	p.Assets["client.mjs"] = webkit.File{ContentType: script, Body: []byte(js.Module())}
 	return p

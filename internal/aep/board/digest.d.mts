@@ -1,2 +1,2 @@
-// The types of the module that digest.go cuts out of the client.
+// The types of the module that board.go takes from the client.
 export { digest } from "./client.mjs";
