@@ -337,6 +337,10 @@ test-mutations: ## drop each check of access, approval and totals in turn; a tes
 .PHONY: check
 check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents
 
+.PHONY: client-js
+client-js: ## generate engine/client/js/client.mjs from its sources (needs Node, npm)
+	.ci/client-js
+
 .PHONY: check-js
 check-js: ## lint the JavaScript and check its types (needs Node, npm)
 	.ci/check-js

@@ -2,12 +2,17 @@
 // pages. The relay serves it as /client.mjs.
 //
 // The client is client.mjs: one ES module without dependencies, for Node 22,
-// Bun and browsers. client.d.mts declares and documents its API, and
-// "make check-js" checks the module against that. "make dist" packs both for
-// npm.
+// Bun and browsers. client.d.mts declares and documents its API. "make dist"
+// packs both for npm.
+//
+// Do not edit client.mjs: "make client-js" generates it from the modules in src,
+// of which index.mjs is the first to read. It is committed, so that a build needs
+// only Go. "make check-js" fails if it is stale, and checks the modules against
+// client.d.mts.
 //
 // The npm package has two more entry points, which the relay does not serve:
 // ai-sdk.mjs for a page and ai-sdk-server.mjs for its server. They make a chat
 // with Vercel's AI SDK, as docs/protocols/chat.md specifies. Their parts are in
-// the folder ai-sdk.
+// the folder ai-sdk. They import client.mjs and never src, so that a program has
+// one SluiceError.
 package js

@@ -1,0 +1,129 @@
+// Sending a command (R2762).
+
+import { Connection } from "./connection.mjs";
+import { digest } from "./digest.mjs";
+import { demand, SluiceError } from "./errors.mjs";
+import { envelope, isCommand } from "./events.mjs";
+import { isTemporary } from "./failures.mjs";
+import { Retry } from "./retry.mjs";
+import { later } from "./time.mjs";
+import { bytesOf, isName, isPositive, MiB, newID, parse, stringify } from "./values.mjs";
+
+/** @import * as api from "../client.mjs" */
+/** @import { Relay } from "./relay.mjs" */
+/** @import { Timer } from "./time.mjs" */
+/** @import { Json } from "./values.mjs" */
+
+/** Binds an answer to the question that the caller has seen. @param {Relay} relay @param {Json} data @param {Json} question @param {AbortSignal} signal */
+async function bindAnswer(relay, data, question, signal) {
+	// An older relay ignores check, and lists one session (R3201).
+	const list = parse(await relay.read("/sessions?limit=1&check=1", await relay.token("token", signal), signal));
+	if (!list) throw new Error("the server answers with a page that is not the relay's");
+	return { ...data, sluicedigests: [digest(question.data)], sluiceceiling: list.ceiling };
+}
+
+/** One command. It counts the copies that may have arrived, because a refusal speaks for one copy only (R1743). */
+export class Order {
+	#startedAt = performance.now();
+	#copies = 0;
+	#rejections = 0;
+	#isSubscribed = false;
+	/** @type {SluiceError | undefined} */
+	#refusal;
+	/** @type {Timer} */
+	#timer;
+
+	/** @param {Relay} relay @param {string} session @param {string} type @param {unknown} data @param {api.CommandOptions} options */
+	constructor(relay, session, type, data, { question, id = newID(), attributes = {}, timeout = 10_000 }) {
+		demand(isName(session) && isName(id), "a command's session and id must be names");
+		demand(isName(type) && isCommand(type), `${type} is not a command's type`);
+		demand(isPositive(timeout), "timeout must be a positive number of milliseconds");
+		const about = question && { subject: question.id, cause: question.id };
+		/** @type {Json} */
+		this.event = envelope(type, { id, source: relay.source, agent: relay.agent, session }, data, { ...attributes, ...about });
+		demand(bytesOf(stringify(this.event)) <= MiB, "the command is over 1 MiB");
+		demand(!question || isName(question.id), "the question must be an event");
+		demand(!question || question.data || this.event.data?.answer?.option === "deny", "a question without data can only be denied");
+		if (!relay.hasToken) throw new SluiceError("unauthorized", "a command needs a token");
+		this.relay = relay;
+		this.question = question;
+		this.timeout = timeout;
+	}
+
+	/** @param {AbortController} call @returns {Promise<api.Event>} */
+	async run(call) {
+		const { relay, event, question } = this;
+		const { signal } = call;
+		const retry = new Retry(relay);
+		const deadline = later(this.timeout, () => call.abort(this.#refusal ?? retry.failure()));
+		try {
+			if (question?.data) event.data = await retry.run(signal, () => bindAnswer(relay, event.data, question, signal));
+			const text = JSON.stringify(event);
+			return await retry.run(signal, async () => {
+				const connection = await Connection.open(relay, "token", "control", signal);
+				return connection.converse({}, signal, (message) => this.#receive(message, connection, text)).finally(() => clearTimeout(this.#timer));
+			});
+		} catch (error) {
+			const isRejected = error instanceof SluiceError && error.kind === "rejected";
+			if (isRejected || this.#copies === 0) throw error;
+			throw new SluiceError("unanswered", `the agent has not acknowledged ${event.type}, which may have been applied`);
+		} finally {
+			clearTimeout(deadline);
+		}
+	}
+
+	/** @param {Json} message @param {Connection} connection @param {string} text the command @returns {api.Event | void} */
+	#receive(message, connection, text) {
+		const { session, id } = this.event;
+		const sendIn = (/** @type {number} */ ms) => {
+			clearTimeout(this.#timer);
+			this.#timer = later(ms, send);
+		};
+		const send = () => {
+			connection.send(text);
+			this.#copies++;
+			sendIn(this.timeout / 4);
+		};
+		if (message.type === "hello") {
+			this.#isSubscribed = false;
+			this.#rejections = 0; // the replay repeats them
+			connection.send(JSON.stringify({ type: "subscribe", id: "ack", filter: { session, cause: id }, from: [{ session }], delay: "0" }));
+		} else if (message.type === "subscribed") {
+			this.#isSubscribed = true;
+			send();
+		} else if (message.type === "error" && !this.#isSubscribed) {
+			const why = `the relay does not show the agent's acknowledgement: ${message.detail}`;
+			throw isTemporary(message) ? new Error(why) : new SluiceError(message.code === "unauthorized" ? "unauthorized" : "refused", why, message.code);
+		} else if (message.type === "error" && message.cause === id) {
+			if (this.#noteRefusal(message)) sendIn(500);
+		} else if (message.session === session && message.cause === id) {
+			if (message.type === "control.accepted") return /** @type {api.Event} */ (message);
+			if (message.type === "control.rejected") this.#noteRejection(message);
+		}
+	}
+
+	/** Reports whether to retry soon, or throws if the refusal is the result. @param {Json} frame */
+	#noteRefusal(frame) {
+		const { code, detail = code } = frame;
+		if (code !== "unconfirmed") this.#copies--;
+		this.#refusal = new SluiceError("refused", `the relay refuses ${this.event.type}: ${detail}`, code);
+		// An agent that is reconnecting has no claim for a moment.
+		const mayReturn = code === "no-route" && (this.#copies > 0 || performance.now() - this.#startedAt < 3000);
+		const mayPass = mayReturn || isTemporary(frame) || code === "unconfirmed" || code === "ambiguous";
+		// A copy whose refusal comes after the timeout would turn "refused" into "unanswered".
+		const hasTime = this.#startedAt + this.timeout - performance.now() > 1500;
+		if (mayPass && hasTime) return true;
+		if (this.#copies === 0) throw this.#refusal;
+		return false;
+	}
+
+	/** @param {Json} event */
+	#noteRejection({ sluicereason, data }) {
+		const reason = [sluicereason, data?.reason].find(isName) ?? "";
+		this.#rejections++;
+		// An agent that has restarted may reject the copy of a command that it has applied.
+		const isVague = reason === "" || reason === "invalid";
+		if (isVague && this.#rejections < this.#copies) return;
+		throw new SluiceError("rejected", `the agent rejects ${this.event.type}: ${data?.detail ?? (reason || "it gives no reason")}`, reason);
+	}
+}

@@ -1,0 +1,22 @@
+// The client's error. A SluiceError is final, and any other error is an outage that a retry may overcome.
+
+/** @import * as api from "../client.mjs" */
+
+export class SluiceError extends Error {
+	name = "SluiceError";
+
+	/** @param {api.ErrorKind} kind @param {string} message */
+	constructor(kind, message, reason = "") {
+		super(message);
+		this.kind = kind;
+		this.reason = reason;
+	}
+}
+
+/** @param {unknown} condition @param {string} message @returns {asserts condition} */
+export function demand(condition, message) {
+	if (!condition) throw new SluiceError("usage", message);
+}
+
+/** @param {any} error Node's fetch has its reason in the cause. @returns {string} */
+export const describe = (error) => [error?.message ?? String(error), error?.cause?.code].filter(Boolean).join(": ");

@@ -1,0 +1,50 @@
+// Listing sessions (R3405).
+
+import { demand } from "./errors.mjs";
+import { Retry } from "./retry.mjs";
+import { Deadline } from "./time.mjs";
+import { isName, parse, stringify } from "./values.mjs";
+
+/** @import * as api from "../client.mjs" */
+/** @import { Relay } from "./relay.mjs" */
+
+/** A page has up to 1,000 sessions and 8 MiB (R60). */
+const maxPages = 10;
+
+/** @param {Relay} relay @param {URLSearchParams} query @param {AbortController} call */
+function readSessions(relay, query, call) {
+	const { signal } = call;
+	const retry = new Retry(relay);
+	const deadline = new Deadline(relay.timeout, () => call.abort(retry.failure()));
+	let furthest = 0; // what a retry reads again is no progress
+	const noteProgress = (/** @type {number} */ length) => {
+		if (length > furthest) deadline.reset(relay.timeout);
+		furthest = Math.max(furthest, length);
+	};
+	return retry.run(signal, async () => {
+		const text = await relay.read(`/sessions?${query}`, await relay.token("token", signal), signal, noteProgress);
+		const page = parse(text);
+		if (!Array.isArray(page?.sessions) || !isName(page.cursor)) throw new Error("the server answers with a page that is not the relay's");
+		relay.hasAnswered = true;
+		return page;
+	}).finally(() => deadline.clear());
+}
+
+/** @param {Relay} relay @param {api.SessionsOptions} options @param {AbortController} call @returns {Promise<api.SessionList>} */
+export async function listSessions(relay, { filter, since = "1970-01-01T00:00:00Z" }, call) {
+	demand(isName(since), 'since must be a time in RFC 3339, or an age such as "2d"');
+	const query = new URLSearchParams({ since });
+	if (filter !== undefined) query.set("filter", stringify(filter));
+	/** @type {api.SessionList} */
+	const list = { sessions: [], cursor: "", incomplete: false };
+	for (let pages = 0; pages < maxPages; pages++) {
+		const page = await readSessions(relay, query, call);
+		list.sessions.push(...page.sessions);
+		list.cursor ||= page.cursor;
+		list.incomplete ||= page.incomplete === true || isName(page.outdated);
+		if (!page.more) return list;
+		if (!isName(page.next)) break;
+		query.set("page", page.next);
+	}
+	return { ...list, incomplete: true };
+}

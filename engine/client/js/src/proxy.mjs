@@ -1,0 +1,46 @@
+// Which proxy the environment names for the relay (R4100 to R4102).
+
+import { runtime } from "./host.mjs";
+
+/** Reports whether a list in the form of NO_PROXY names an address. @param {string} list @param {string} host @param {number} port */
+function isExempt(list, host, port) {
+	const { BlockList, isIP } = /** @type {NodeJS.Process} */ (runtime).getBuiltinModule("node:net");
+	return list.toLowerCase().split(/[\s,]+/).some((item) => {
+		const [, network, bits] = /^(.+)\/(\d+)$/.exec(item) ?? [];
+		const version = isIP(host);
+		if (version > 0 && isIP(network) === version && Number(bits) <= (version === 4 ? 32 : 128)) {
+			const family = version === 4 ? "ipv4" : "ipv6";
+			const subnet = new BlockList();
+			subnet.addSubnet(network, Number(bits), family);
+			return subnet.check(host, family);
+		}
+		const name = item.replace(/^\*?\.|[[\]]/g, "");
+		return item === "*" || [host, `${host}:${port}`].some((own) => name !== "" && `.${own}`.endsWith(`.${name}`));
+	});
+}
+
+/** Returns a URL's host and port as a socket takes them. @param {URL} url */
+export const endpointOf = ({ hostname, port, protocol }) => ({ host: hostname.replace(/[[\]]/g, ""), port: Number(port) || (protocol === "https:" ? 443 : 80) });
+
+/** Reports whether a host, as URL spells it, means this machine. That is wider than isLoopback, which lets a token travel unencrypted. @param {string} host */
+const isLocal = (host) => /^((.+\.)?localhost\.?|127(\.\d+){3}|0\.0\.0\.0|::1?|::ffff:(7f\w\w:\w+|0:0))$/.test(host);
+
+/**
+ * Returns the proxy that the environment names for the relay. It returns false if the way must be direct, and undefined if nothing is said.
+ * @param {URL} relay @returns {URL | false | undefined}
+ */
+export function proxyFor(relay) {
+	if (!runtime) return undefined;
+	const { env } = runtime;
+	const { host, port } = endpointOf(relay);
+	if (isLocal(host) || isExempt(env.no_proxy || env.NO_PROXY || "", host, port)) return false;
+	const given = relay.protocol === "https:" ? env.https_proxy || env.HTTPS_PROXY : env.http_proxy || env.HTTP_PROXY;
+	if (!given) return undefined;
+	// Unescaped, these characters would turn a part of the password into the host, or spoil the login.
+	const unescaped = /[/\\?#]|%(?![\da-f]{2})/gi;
+	const escaped = given.trim().replace(/^(\w+:\/\/)?(.*@)?/s, (_, scheme = "http://", login = "") => scheme + login.replace(unescaped, encodeURIComponent));
+	return /^https?:/i.test(escaped) && URL.canParse(escaped) && new URL(escaped);
+}
+
+/** The options of a direct request or socket. Without them, Bun would send even a request for loopback to HTTP_PROXY. */
+export const directRoute = { proxy: false };

@@ -1,0 +1,180 @@
+// Asking a person, and checking the answer (R2760, R2761).
+
+import { digest } from "./digest.mjs";
+import { demand, SluiceError } from "./errors.mjs";
+import { levels } from "./events.mjs";
+import { deferred, later, onAbort } from "./time.mjs";
+import { bytesOf, isID, isName, isObject, isPositive } from "./values.mjs";
+
+/** @import * as api from "../client.mjs" */
+/** @import { Entry } from "./entries.mjs" */
+/** @import { Session } from "./session.mjs" */
+/** @import { Deadline, Timer } from "./time.mjs" */
+/** @import { Json } from "./values.mjs" */
+
+/** Why a command is rejected: data.reason, data.detail and the attribute sluicereason. @typedef {[string, string, string?]} Rejection */
+
+/** Reports whether readers that ignore case could disagree on one of the names. @param {unknown} object @param {string[]} names */
+function hasTwoSpellings(object, names) {
+	const spellings = Object.keys(isObject(object) ? object : {}).map((name) => name.toUpperCase());
+	return names.some((name) => spellings.indexOf(name.toUpperCase()) !== spellings.lastIndexOf(name.toUpperCase()));
+}
+
+/** Returns as much of an answer's text as attention.answered can repeat. @param {string} text */
+function excerpt(text) {
+	if (bytesOf(JSON.stringify(text)) <= 800 << 10) return text;
+	return `${[...text].slice(0, 65_536).join("")}…`;
+}
+
+export class Question {
+	#result = deferred();
+	#askedAt = performance.now();
+	/** @type {Timer} */
+	#timer;
+	/** @type {Deadline | undefined} */
+	#confirmation;
+	#forget = () => {};
+	entry = /** @type {Entry} */ ({});
+
+	/** @param {Session} session @param {string} prompt @param {api.AskOptions} options */
+	constructor(session, prompt, { options = [], text = false, from = [], addressed = false, capture = "full", timeout = 3_600_000, run, step, cause }) {
+		demand(isName(prompt) && prompt.trim() !== "", "the prompt must be a text");
+		demand(Array.isArray(options) && options.every(isName) && new Set(options).size === options.length, "options must be distinct, non-empty strings");
+		demand(options.length <= 16, "a question can have at most 16 options");
+		demand(!text || options.length === 0, "a question takes either options or text");
+		demand(Array.isArray(from) && from.every((name) => isName(name) && !name.includes("*")), "from must list exact names");
+		demand(!addressed || from.length > 0, "an addressed question needs names in from");
+		demand(levels.indexOf(capture) > 0, "a question's capture must be metadata, redacted or full");
+		demand(isPositive(timeout) && timeout < 2 ** 31, "timeout must be a positive number of milliseconds, up to 24 days");
+		demand([run, step, cause].every((id) => id === undefined || isID(id)), "run, step and cause must be texts of 1 to 1,024 bytes");
+		const isPermission = !text && options.length === 0;
+		const choices = isPermission ? [{ id: "allow", label: "Allow" }, { id: "deny", label: "Deny" }] : options.map((id) => ({ id, label: id }));
+		this.session = session;
+		this.origin = { run, step, cause };
+		this.from = [...from];
+		this.capture = capture;
+		this.timeout = timeout;
+		this.data = {
+			kind: isPermission ? "permission" : "input", prompt, options: text ? undefined : choices, for: addressed ? this.from : undefined,
+			respond_via: ["control"], expires_at: new Date(Date.now() + timeout).toISOString().replace(/\.\d+/, ""),
+		};
+	}
+
+	/** @param {Entry} entry the queued question @param {AbortSignal} [signal] */
+	open(entry, signal) {
+		const { outbox, sessions } = this.session.publisher;
+		this.entry = entry;
+		this.session.questions.set(entry.id, this);
+		sessions.file(this.session);
+		// A question does not time out in an outage, where nobody could see it. Behind its session's backlog it does.
+		this.#confirmation = outbox.whenStalled(() => this.dismiss(outbox.retry.failure("; the question was withdrawn")), () => {
+			const hasExpired = performance.now() - this.#askedAt >= this.timeout;
+			if (hasExpired && outbox.retry.cause === "") this.#expire();
+		});
+		let isListed = false; // then it needs an outcome, also if a later copy is refused
+		entry.settled = (refusal) => {
+			this.#confirmation?.clear();
+			clearTimeout(this.#timer);
+			if (refusal) return isListed ? this.dismiss(refusal) : this.fail(refusal);
+			isListed = true;
+			this.#timer = later(this.#askedAt + this.timeout - performance.now(), () => this.#expire());
+		};
+		this.#forget = onAbort(signal, () => this.dismiss(signal?.reason));
+		return this.#result.promise;
+	}
+
+	#close() {
+		this.#confirmation?.clear();
+		clearTimeout(this.#timer);
+		this.#forget();
+		this.entry.settled = undefined;
+		this.session.questions.delete(this.entry.id);
+		this.session.publisher.sessions.file(this.session);
+	}
+
+	/** @param {unknown} error */
+	fail(error) {
+		this.#close();
+		this.#result.reject(error);
+	}
+
+	/** @param {string} type @param {Json} data @param {Json} attributes */
+	#note(type, data, attributes) {
+		this.session.note(type, data, { run: this.origin.run, subject: this.entry.id, cause: this.entry.id, ...attributes });
+	}
+
+	/** @param {string} resolution @param {Json} [command] */
+	#resolve(resolution, command) {
+		this.#note("attention.resolved", { resolution, latency_ms: Math.round(performance.now() - this.#askedAt) }, { severity: "notice", ...command });
+	}
+
+	#expire() {
+		this.#note("attention.timeout", { after_ms: Math.round(this.timeout) }, { severity: "warning" });
+		this.fail(new SluiceError("timeout", `nobody answered within ${this.timeout} ms`));
+	}
+
+	/** @param {unknown} error @param {Json} [command] */
+	dismiss(error, command) {
+		this.#resolve("dismissed", command);
+		this.fail(error);
+	}
+
+	/** @param {string} why @param {Json} [command] the attributes that name the command which stops the question */
+	withdraw(why, command) {
+		this.dismiss(new SluiceError("cancelled", `the question was withdrawn: ${why}`), command);
+	}
+
+	/** Returns the answer in a command, or why it does not count. @param {Json} command @param {string} by @returns {{option: string, text: string} | Rejection} */
+	read(command, by) {
+		const { answer } = command.data ?? {};
+		if (this.from.length > 0 && !this.from.includes(by)) return ["unauthorized", `only ${this.from.join(", ")} may answer this question`, "not-asked"];
+		const isAmbiguous = hasTwoSpellings(command, ["data"]) || hasTwoSpellings(command.data, ["answer", "sluicedigests", "sluiceceiling"]) ||
+			hasTwoSpellings(answer, ["option", "text", "values"]);
+		if (isAmbiguous) return ["invalid", "the answer has a member in two spellings"];
+		const { option = "", text = "", values } = isObject(answer) ? answer : {};
+		if (typeof option !== "string" || typeof text !== "string") return ["invalid", "option and text must be strings"];
+		const hasValues = Object.keys(values ?? {}).length > 0;
+		// A forged text must not keep a person from refusing (R2541).
+		const mismatch = option === "deny" && !hasValues ? undefined : this.#checkDigests(command.data ?? {});
+		if (mismatch) return mismatch;
+		return hasValues ? ["invalid", "this question takes no values"] : this.#interpret(option, text.trim());
+	}
+
+	/** @param {Json} data an answer's @returns {Rejection | undefined} */
+	#checkDigests({ sluicedigests: digests, sluiceceiling: ceiling }) {
+		if (ceiling !== undefined && !levels.includes(ceiling)) return ["invalid", "data.sluiceceiling must be none, metadata, redacted or full"];
+		if (digests === undefined) return undefined;
+		const valid = [digest(this.data)];
+		// A reader who may see the text never got the lowered form from the relay, so that would be a forgery (R2540).
+		if (levels.indexOf(ceiling) < levels.indexOf(this.capture)) {
+			const prompt = `${this.session.publisher.relay.agent} requests ${this.data.kind}`;
+			valid.push(digest({ ...this.data, prompt, options: this.data.options?.map(({ id }) => ({ id, label: id })) }));
+		}
+		const matches = Array.isArray(digests) && digests.length >= 1 && digests.length <= 64 && digests.every((sent) => valid.includes(sent));
+		return matches ? undefined : ["invalid", "the answer is not for the question that the agent asked", "question-differs"];
+	}
+
+	/** @param {string} option @param {string} text @returns {{option: string, text: string} | Rejection} */
+	#interpret(option, text) {
+		const offered = this.data.options?.map(({ id }) => id) ?? ["deny"];
+		const named = offered.find((id) => id === text) ?? offered.find((id) => id.toLowerCase() === text.toLowerCase());
+		if (option === "" && named !== undefined) return { option: named, text: "" };
+		if (option === "deny" || offered.includes(option)) return { option, text };
+		if (option === "" && text !== "" && this.data.kind === "permission") return { option: "deny", text };
+		if (option === "" && text !== "" && !this.data.options) return { option, text };
+		return ["invalid", this.data.options ? "answer with one of the question's options" : "answer with text"];
+	}
+
+	/** @param {{option: string, text: string}} answer @param {string} by @param {Json} command */
+	apply({ option, text }, by, command) {
+		const link = { cause: command.id, sluiceby: by || undefined };
+		const answer = { option: option || undefined, text: excerpt(text) || undefined };
+		this.#note("attention.answered", { answer, by: by || String(command.agent).slice(0, 256), via: "control" }, { capture: this.capture, ...link });
+		this.#resolve("answered", link);
+		// In a conflict, readers offer only "deny", even if the question does not (R2506).
+		const isStop = option === "deny" && !this.data.options?.some(({ id }) => id === "deny");
+		if (isStop) return this.fail(new SluiceError("cancelled", `the question was refused by ${by || "somebody"}`));
+		this.#close();
+		this.#result.resolve({ allowed: option === "allow", option, text, by });
+	}
+}

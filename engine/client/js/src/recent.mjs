@@ -1,0 +1,40 @@
+// A bounded memory of events, to drop duplicates.
+
+import { sha256 } from "./digest.mjs";
+import { encoder, hex } from "./values.mjs";
+
+/** @import { Json } from "./values.mjs" */
+
+/** Remembers the last `limit` events by source and id. @template T */
+export class Recent {
+	/** @type {Map<string, T>} */
+	#values = new Map();
+	/** @type {string[]} a ring, because a Map finds its oldest key only by skipping the deleted ones */
+	#keys = [];
+	#oldest = 0;
+
+	/** @param {number} limit */
+	constructor(limit) {
+		this.limit = limit;
+	}
+
+	/** @param {Json} event */
+	get(event) {
+		return this.#values.get(keyOf(event));
+	}
+
+	/** @param {Json} event one that get does not know @param {T} value */
+	set(event, value) {
+		const key = keyOf(event);
+		this.#values.delete(this.#keys[this.#oldest]);
+		this.#values.set(key, value);
+		this.#keys[this.#oldest] = key;
+		this.#oldest = (this.#oldest + 1) % this.limit;
+	}
+}
+
+/** Returns a short name for an event. A publisher chooses the length of source and id. @param {Json} event */
+export function keyOf({ source, id }) {
+	const key = JSON.stringify([source, id]);
+	return key.length > 512 ? hex(sha256(encoder.encode(key))) : key;
+}

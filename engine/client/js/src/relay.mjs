@@ -1,0 +1,116 @@
+// The relay's address and tokens, and requests over HTTP.
+
+import { Detour, firstPatience } from "./detour.mjs";
+import { demand, describe } from "./errors.mjs";
+import { Denial, HTTPError } from "./failures.mjs";
+import { runtime } from "./host.mjs";
+import { loginOf, normalAddress, savedLogin, tokenFile } from "./login.mjs";
+import { directRoute, proxyFor } from "./proxy.mjs";
+import { withChild, within } from "./time.mjs";
+import { isName, isPositive, MiB } from "./values.mjs";
+
+/** @import * as api from "../client.mjs" */
+/** @import { TokenUse } from "./login.mjs" */
+/** @import { Json } from "./values.mjs" */
+
+/** The relay's address and tokens, and what all parts of a client share. */
+export class Relay {
+	/** @type {api.Options["token"]} */
+	#source;
+	#login;
+	hasAnswered = false;
+	host = runtime?.getBuiltinModule("node:os").hostname() ?? "browser";
+
+	/** @param {api.Options} options */
+	constructor({ url, token, agent = "client", timeout = 30_000, heartbeat = 5000, onProblem = (error) => console.warn(`sluice: ${error.message}`) }) {
+		demand(isName(agent), "agent must be a name");
+		demand(isPositive(timeout), "timeout must be a positive number of milliseconds");
+		demand(isPositive(heartbeat), "heartbeat must be a positive number of milliseconds");
+		const env = runtime?.env ?? {};
+		const given = url || env.SLUICE_URL;
+		const address = given ? normalAddress(given) : "";
+		this.#source = token || env.AEP_TOKEN?.trim();
+		if (this.#source) {
+			this.#login = loginOf(typeof this.#source === "function" ? "" : this.#source, address);
+		} else if (env.AEP_TOKEN_FILE) {
+			this.#source = tokenFile(env.AEP_TOKEN_FILE);
+			const first = this.#source();
+			demand(first || address, `${env.AEP_TOKEN_FILE} holds no token`); // an invitation would choose the address
+			this.#login = loginOf(first, address);
+		} else {
+			this.#login = savedLogin(address) ?? loginOf("", address);
+		}
+		const servedFrom = /^https?:/.test(import.meta.url) ? new URL(".", import.meta.url).href : "127.0.0.1:8787";
+		this.url = this.#login.url || normalAddress(servedFrom);
+		this.renews = typeof this.#source === "function";
+		this.hasToken = this.renews || this.#login.token !== "";
+		this.agent = agent;
+		this.source = `aep://${encodeURIComponent(this.host)}/agent/${encodeURIComponent(agent)}`;
+		this.timeout = timeout;
+		this.heartbeat = Math.ceil(Math.min(heartbeat, 25_000));
+		const proxy = proxyFor(new URL(this.url));
+		this.skipsProxies = proxy === false;
+		this.detour = proxy ? new Detour(proxy, new URL(this.url)) : undefined;
+		/** @param {api.SluiceError} error */
+		this.report = (error) => void Promise.resolve(error).then(onProblem).catch((failure) => {
+			console.warn(`sluice: onProblem failed for "${error.message}":`, failure);
+		});
+	}
+
+	/** @param {TokenUse} use @param {AbortSignal} signal @returns {Promise<string>} */
+	async token(use, signal) {
+		if (typeof this.#source !== "function") return this.#login[use];
+		const text = Promise.resolve().then(this.#source).catch((error) => {
+			throw new Error(`the token function failed: ${describe(error)}`);
+		});
+		const given = await within(text, this.timeout, signal, "the token function");
+		try {
+			return loginOf(given, this.url)[use];
+		} catch (error) {
+			throw new Denial(describe(error)); // it may be half written
+		}
+	}
+
+	/** Returns the options that choose the way to the relay. @param {"fetch" | "socket"} use @param {AbortSignal} signal @returns {Promise<Json>} */
+	async route(use, signal) {
+		return this.skipsProxies ? directRoute : (this.detour?.route(use, signal) ?? {});
+	}
+
+	/** Returns the start of a message about an outage. */
+	unreachable() {
+		return `cannot reach the relay at ${this.url}${this.detour?.isUsed ? ` through the proxy ${this.detour.name}` : ""}`;
+	}
+
+	/** Returns a successful response. @param {string} path @param {string} token @param {AbortSignal} signal */
+	async get(path, token, signal, accept = "application/json") {
+		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
+		/** @param {Json} route */
+		const request = (route, ms = 10_000) => within(fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store", ...route }), ms, signal, "the request");
+		// If the proxy has failed its probe, a fetch that the program has replaced may still know a way.
+		const lastResort = (/** @type {unknown} */ proxysError) => request(directRoute, firstPatience).catch(() => Promise.reject(proxysError));
+		const response = await this.route("fetch", signal).then(request, lastResort);
+		if (!response.ok) throw new HTTPError(response, await within(response.text(), 10_000, signal, "the request"));
+		return response;
+	}
+
+	/**
+	 * Returns the text of a response, for as long as its bytes keep coming (R4096).
+	 * @param {string} path @param {string} token @param {AbortSignal} signal @param {(length: number) => void} [onProgress]
+	 */
+	read(path, token, signal, onProgress) {
+		return withChild(signal, async (child) => {
+			const { body } = await this.get(path, token, child);
+			const reader = body?.getReader();
+			const decoder = new TextDecoder();
+			let text = "";
+			while (reader) {
+				const { value, done } = await within(reader.read(), 10_000, child, "a pause in the response");
+				text += decoder.decode(value, { stream: !done });
+				if (done) break;
+				if (text.length > 64 * MiB) throw new Error("the response is over 64 MiB");
+				onProgress?.(text.length);
+			}
+			return text;
+		});
+	}
+}

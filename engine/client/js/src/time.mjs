@@ -1,0 +1,112 @@
+// Timers, time limits and cancellation.
+
+/** A longer time would overflow, and fire at once. @param {number} ms @param {() => void} action */
+export const later = (ms, action) => setTimeout(action, Math.min(ms, 2 ** 31 - 1));
+/** @typedef {ReturnType<typeof later> | undefined} Timer */
+
+/** Returns a promise, and the functions that settle it. Safari 16 lacks Promise.withResolvers. */
+export function deferred() {
+	const result = /** @type {{promise: Promise<any>, resolve: (value?: any) => void, reject: (error: unknown) => void}} */ ({});
+	result.promise = new Promise((resolve, reject) => Object.assign(result, { resolve, reject }));
+	return result;
+}
+
+/** Runs action when the signal aborts, unless the returned function is called first. @param {AbortSignal | undefined} signal @param {() => void} action */
+export function onAbort(signal, action) {
+	if (signal?.aborted) action();
+	signal?.addEventListener("abort", action);
+	return () => signal?.removeEventListener("abort", action);
+}
+
+/** A time limit for the relay. A process that was itself busy or suspended first gets time to read what has arrived. */
+export class Deadline {
+	/** @type {Timer} */
+	#timer;
+	#due = 0;
+
+	/** @param {number} ms @param {() => void} action */
+	constructor(ms, action) {
+		this.action = action;
+		this.reset(ms);
+	}
+
+	/** @param {number} ms */
+	reset(ms) {
+		this.clear();
+		this.#due = performance.now() + ms;
+		this.#timer = later(ms, () => {
+			const lateness = Math.max(performance.now() - this.#due, 1);
+			this.#timer = later(Math.min(lateness, 10_000), this.action);
+		});
+	}
+
+	/** Leaves at most that much time. @param {number} ms */
+	shorten(ms) {
+		const left = this.#due - performance.now();
+		if (this.#timer && (left > ms || left < 0)) this.reset(ms);
+	}
+
+	clear() {
+		clearTimeout(this.#timer);
+		this.#timer = undefined;
+	}
+}
+
+/** Runs action when connections may have died unnoticed, until the returned function is called (R3342). @param {() => void} action */
+export function onWake(action) {
+	let clock = Date.now();
+	let uptime = performance.now();
+	const timer = setInterval(() => {
+		// A browser delays a hidden page's timers, so there a late one says nothing.
+		const expected = globalThis.document?.hidden ? performance.now() - uptime : 1000;
+		const jump = Math.abs(Date.now() - clock - expected);
+		clock = Date.now();
+		uptime = performance.now();
+		if (jump > 5000) action();
+	}, 1000);
+	timer.unref?.();
+	globalThis.addEventListener?.("online", action);
+	return () => {
+		clearInterval(timer);
+		globalThis.removeEventListener?.("online", action);
+	};
+}
+
+/**
+ * Waits for a promise, but fails when the signal aborts or the time has passed.
+ * @template T @param {Promise<T>} promise @param {number} ms @param {AbortSignal} signal @param {string} what @returns {Promise<T>}
+ */
+export function within(promise, ms, signal, what) {
+	const result = deferred();
+	const deadline = new Deadline(ms, () => result.reject(new Error(`${what} took over ${ms} ms`)));
+	const forget = onAbort(signal, () => result.reject(signal.reason));
+	promise.then(result.resolve, result.reject);
+	return result.promise.finally(forget).finally(() => deadline.clear());
+}
+
+/** @param {number} ms @param {AbortSignal} [signal] */
+export function sleep(ms, signal) {
+	const result = deferred();
+	const timer = later(ms, result.resolve);
+	const forget = onAbort(signal, () => result.reject(signal?.reason));
+	return result.promise.finally(forget).finally(() => clearTimeout(timer));
+}
+
+/** Sleeps, but no longer than until the network may be back. @param {number} ms @param {AbortSignal} signal */
+export function backOff(ms, signal) {
+	const woken = deferred();
+	const forget = onWake(woken.resolve);
+	return withChild(signal, (child) => Promise.race([sleep(ms, child), woken.promise])).finally(forget);
+}
+
+/** Runs work with a signal that aborts with the parent, or afterwards. @template T @param {AbortSignal} parent @param {(signal: AbortSignal) => Promise<T>} work */
+export async function withChild(parent, work) {
+	const child = new AbortController();
+	const forget = onAbort(parent, () => child.abort(parent.reason));
+	try {
+		return await work(child.signal);
+	} finally {
+		forget();
+		child.abort();
+	}
+}
