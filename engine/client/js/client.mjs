@@ -2829,6 +2829,13 @@ class Detour {
 // ---- relay.mjs
 // The relay's address and tokens, and requests over HTTP.
 
+/** Returns the directory that served this module, or else the usual address of a local relay. */
+function defaultAddress() {
+	// A bundler would take a URL that is built on the module's own for a file to include.
+	const [directory] = /^https?:[^?#]*\//.exec(import.meta.url) ?? [];
+	return directory ?? "127.0.0.1:8787";
+}
+
 /** The relay's address and tokens, and what all parts of a client share. */
 class Relay {
 	/** @type {api.Options["token"]} */
@@ -2856,8 +2863,7 @@ class Relay {
 		} else {
 			this.#login = savedLogin(address) ?? loginOf("", address);
 		}
-		const servedFrom = /^https?:/.test(import.meta.url) ? new URL(".", import.meta.url).href : "127.0.0.1:8787";
-		this.url = this.#login.url || normalAddress(servedFrom);
+		this.url = this.#login.url || normalAddress(defaultAddress());
 		this.renews = typeof this.#source === "function";
 		this.hasToken = this.renews || this.#login.token !== "";
 		this.agent = agent;

@@ -13,6 +13,13 @@ import { isName, isPositive, MiB } from "./values.mjs";
 /** @import { TokenUse } from "./login.mjs" */
 /** @import { Json } from "./values.mjs" */
 
+/** Returns the directory that served this module, or else the usual address of a local relay. */
+function defaultAddress() {
+	// A bundler would take a URL that is built on the module's own for a file to include.
+	const [directory] = /^https?:[^?#]*\//.exec(import.meta.url) ?? [];
+	return directory ?? "127.0.0.1:8787";
+}
+
 /** The relay's address and tokens, and what all parts of a client share. */
 export class Relay {
 	/** @type {api.Options["token"]} */
@@ -40,8 +47,7 @@ export class Relay {
 		} else {
 			this.#login = savedLogin(address) ?? loginOf("", address);
 		}
-		const servedFrom = /^https?:/.test(import.meta.url) ? new URL(".", import.meta.url).href : "127.0.0.1:8787";
-		this.url = this.#login.url || normalAddress(servedFrom);
+		this.url = this.#login.url || normalAddress(defaultAddress());
 		this.renews = typeof this.#source === "function";
 		this.hasToken = this.renews || this.#login.token !== "";
 		this.agent = agent;
