@@ -53,7 +53,9 @@ needs. STATE is one of:
    stale    each open question is from before its program started again; or the
             agent is not connected, and the question has expired, or wants a
             command although the agent is not heard from
-   silent   not heard from: not connected, and nothing sent for 90 s
+   silent   not heard from: not connected, and nothing sent for 90 s. A session
+            that is idle after a run stays idle, unless it is a coding tool's or
+            comes from OpenTelemetry
    paused   the agent is held until "sluice control resume"
    idle     all runs have ended, or a coding tool has had no prompt yet
    ended    the session has ended

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
@@ -119,6 +120,14 @@ var codingTools = []string{"claude-code", "codex", "gemini-cli", "qwen-code", "v
 func (s Session) unprompted() bool {
 	hasWorked := s.Run != "" || s.Tool != "" || s.LastRun.Outcome != ""
 	return s.State == "active" && !hasWorked && !s.Started.IsZero() && slices.Contains(codingTools, s.Agent)
+}
+
+// isBetweenRuns reports whether a session needs no agent until its next run, as a chat
+// between replies (R4640). A coding tool stays connected while it lives, and an
+// OpenTelemetry session never says that it has ended.
+func (s Session) isBetweenRuns() bool {
+	isIdleAfterRun := s.State == "idle" && s.LastRun.Outcome != "" && !s.Paused
+	return isIdleAfterRun && !slices.Contains(codingTools, s.Agent) && !aep.OnlyReports(s.Name)
 }
 
 // remarks returns that the last run has failed, and the title, not escaped (R2136).

@@ -118,6 +118,7 @@ func TestPipeKeepsTheStateAndEndsWithTheFinerWord(t *testing.T) {
 	f(`"state":"active","started":"2026-01-01T00:00:00Z"`, "s codex active 0 - x.y (idle)", "active  s (idle)")
 	f(`"state":"active","paused":true`, "s codex paused 0 - x.y", "paused  s")
 	f(`"state":"idle","paused":true,"heard":false`, "s codex paused 0 - x.y (silent)", "paused  s: (not heard from) (silent)")
+	f(`"agent":"chat","state":"idle","heard":false,"last_run":{"outcome":"finished"}`, "s chat idle 0 - x.y", "idle    s")
 	f(`"state":"ended","paused":true,"heard":false`, "s codex ended 0 - x.y", "ended   s")
 	f(`"state":"waiting","paused":true,"open_questions":2,"stale_questions":1`, "s codex waiting 2 - x.y", "waiting s: a question")
 	f(`"state":"waiting","heard":false,"open_questions":2,"stale_questions":2`,

@@ -108,5 +108,7 @@ func (s *Session) rank() int {
 	return rank
 }
 
-// silent reports whether the agent of an open session is no longer heard from.
-func (s *Session) silent() bool { return s.Heard != nil && !*s.Heard && !s.Ended() }
+// silent reports whether a session needs its agent, and that is no longer heard from.
+func (s *Session) silent() bool {
+	return s.Heard != nil && !*s.Heard && !s.Ended() && !s.isBetweenRuns()
+}

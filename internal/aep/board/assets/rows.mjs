@@ -1,7 +1,7 @@
 // The fleet as the relay last described it. A snapshot takes effect only when
 // it is complete, so the page never shows half a fleet.
 
-import { placeKey } from "./wire.mjs";
+import { onlyReports, placeKey } from "./wire.mjs";
 
 /** @import {Place, Row, Snapshot} from "./wire.mjs" */
 
@@ -82,11 +82,18 @@ export const codingTools = new Map([
 /** Reports whether a coding tool has started, and has had no prompt (R2167). @param {Row} row */
 const awaitsPrompt = (row) => row.state === "active" && codingTools.has(row.agent) && !!row.started && !row.run && !row.tool && !row.last_run;
 
+/**
+ * Reports whether a session needs no agent until its next run, as a chat between replies (R4640).
+ * A coding tool stays connected while it lives, and an OpenTelemetry session never says that it has ended.
+ * @param {Row} row
+ */
+const isBetweenRuns = (row) => row.state === "idle" && !!row.last_run && !row.paused && !codingTools.has(row.agent) && !onlyReports(row.session);
+
 /** Returns the state to show. "silent" keeps a vanished agent from looking busy. @param {Row} row */
 export function stateOf(row) {
 	if (row.stale_questions && !awaited(row)) return "stale";
 	if (row.state === "ended" || row.state === "waiting") return row.state;
-	if (!row.heard) return "silent";
+	if (!row.heard && !isBetweenRuns(row)) return "silent";
 	if (row.paused) return "paused";
 	return awaitsPrompt(row) ? "idle" : row.state;
 }
