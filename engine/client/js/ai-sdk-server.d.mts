@@ -41,7 +41,7 @@ export interface Turn<M extends UIMessage = UIMessage> {
 	/** Aborts on Stop, at the end of `close`'s wait, when this worker has lost the run, and after the stream's end. Give it to the model and the tools. */
 	signal: AbortSignal;
 	/**
-	 * Asks as `Session.ask` does, in this run. With `toolCallId`, the board shows the question with that call.
+	 * Asks as `Session.ask` does, in this run. With `toolCallId`, the board shows the question with that call, and the transcript has the call as `approval-requested` while it waits.
 	 * It rejects, whatever the answer was, if this worker has lost the run.
 	 */
 	ask: (prompt: string, options?: Omit<AskOptions, "run" | "cause" | "signal"> & { toolCallId?: string }) => Promise<Answer>;

@@ -4,6 +4,10 @@
 
 /** The model reads this in the next turn, so it must not claim that nothing has happened. */
 const noResultText = "The call has no result. It may or may not have taken effect.";
+/** It does not say that nothing has happened either, because a tool may act before it asks. */
+const unapprovedText = "The call has no result. Its question was not approved.";
+/** Begins the ID of a saved approval whose tool has gone on after an earlier question. The worker that ends the call may be another. */
+const laterPrefix = "later:";
 
 /** @param {Json} part */
 export const isCall = (part) => part.type === "dynamic-tool" || part.type.startsWith("tool-");
@@ -29,15 +33,18 @@ function merged(old, added) {
 
 /** Returns the chunk that ends a call without a result, or none if the call has ended. @param {Json} part @returns {Json[]} */
 export function endOfCall(part) {
-	const { toolCallId, state } = part;
+	const { toolCallId, state, approval } = part;
+	const isUnapproved = state === "approval-requested" && !approval?.id?.startsWith(laterPrefix);
 	if (state === "input-streaming") return [{ type: "tool-input-error", toolCallId, toolName: toolNameOf(part), input: {}, errorText: noResultText }];
 	const hasEnded = state.startsWith("output-") && !part.preliminary;
-	return hasEnded ? [] : [{ type: "tool-output-error", toolCallId, errorText: noResultText }];
+	return hasEnded ? [] : [{ type: "tool-output-error", toolCallId, errorText: isUnapproved ? unapprovedText : noResultText }];
 }
 
 export class Draft {
 	/** @type {Map<string, Json>} the texts and reasonings that have not ended, by kind and ID */
 	#open = new Map();
+	/** @type {Map<Json, {unanswered: number, hasGoneOn: boolean}>} the calls that have asked, by their parts */
+	#asked = new Map();
 
 	/** @param {Json} message an assistant's, which is copied */
 	constructor(message) {
@@ -63,15 +70,43 @@ export class Draft {
 	/** Returns the chunks that end every open text and call. @returns {Json[]} */
 	endings() {
 		const texts = [...this.#open].map(([key, { type }]) => ({ type: `${type}-end`, id: key.slice(type.length + 1) }));
-		return [...texts, ...this.message.parts.filter(isCall).flatMap(endOfCall)];
+		return [...texts, ...this.message.parts.filter(isCall).flatMap((part) => endOfCall(this.#waitingFormOf(part) ?? part))];
 	}
 
-	/** Returns a copy of the message, as it would be if the reply were cut off now. */
-	cutOff() {
-		const copy = new Draft(this.message);
-		for (const part of copy.message.parts) {
+	/** Notes that a call waits for an answer. Call the returned function before its tool goes on. @param {string} toolCallId */
+	noteQuestion(toolCallId) {
+		const part = this.message.parts.findLast((each) => isCall(each) && each.toolCallId === toolCallId);
+		if (!part) return () => {}; // its step was reset
+		const asked = this.#asked.get(part) ?? { unanswered: 0, hasGoneOn: false };
+		this.#asked.set(part, asked);
+		asked.unanswered++;
+		return () => {
+			asked.unanswered--;
+			asked.hasGoneOn = true;
+		};
+	}
+
+	/**
+	 * Returns a call as it is saved while it waits for an answer, or nothing if it does not wait (R4621). No other state would do:
+	 * a worker takes a posted result for input-available, and the SDK adds a resumed reply to a message with input-streaming, which doubles it.
+	 * @param {Json} part @returns {Json | undefined}
+	 */
+	#waitingFormOf(part) {
+		const asked = this.#asked.get(part);
+		if (!asked?.unanswered || endOfCall(part).length === 0) return undefined;
+		const id = (asked.hasGoneOn ? laterPrefix : "first:") + part.toolCallId;
+		return { ...part, state: "approval-requested", approval: { id }, output: undefined, preliminary: undefined };
+	}
+
+	/** Returns a copy of the message, as it would be if the reply were cut off now. With `keepWaiting`, the calls that wait for an answer do not fail. */
+	cutOff({ keepWaiting = false } = {}) {
+		const waiting = this.message.parts.map((part) => this.#waitingFormOf(part));
+		const copy = new Draft({ ...this.message, parts: this.message.parts.map((part, index) => waiting[index] ?? part) });
+		for (const [index, part] of copy.message.parts.entries()) {
 			if (part.state === "streaming") part.state = "done";
-			if (isCall(part) && endOfCall(part).length > 0) copy.#fail(part, noResultText);
+			if (!isCall(part) || (keepWaiting && waiting[index])) continue;
+			const [end] = endOfCall(part);
+			if (end) copy.#fail(part, end.errorText);
 		}
 		return copy.message;
 	}

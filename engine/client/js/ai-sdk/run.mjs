@@ -105,7 +105,11 @@ export class Run {
 	/** Saves the reply so far, and aborts the run if it turns out to be lost. The next save makes up for one that fails. */
 	async checkpoint() {
 		if (this.#isEnding) return;
-		await this.#save(() => this.#draft.cutOff()).catch((error) => this.#isLost() || this.#worker.report(error));
+		await this.#saveSoFar().catch((error) => this.#isLost() || this.#worker.report(error));
+	}
+
+	#saveSoFar() {
+		return this.#save(() => this.#draft.cutOff({ keepWaiting: true }));
 	}
 
 	#giveUp() {
@@ -237,10 +241,20 @@ export class Run {
 	async #ask(prompt, { toolCallId, ...options } = {}) {
 		const { signal } = this.#turn;
 		const cause = toolCallId === undefined ? undefined : await this.#encoder.calls.causeOf(toolCallId, signal);
-		const answer = await this.#session.ask(prompt, { ...options, run: this.id, cause, signal });
+		const goOn = toolCallId === undefined ? undefined : this.#draft.noteQuestion(toolCallId);
+		if (goOn) await this.checkpoint(); // now, because the worker may be killed while it waits
+		const answer = await this.#session.ask(prompt, { ...options, run: this.id, cause, signal }).catch(async (error) => {
+			// A Stop withdraws the question just before it aborts the signal.
+			const isStopped = signal.aborted || error?.kind === "cancelled";
+			if (isStopped || !goOn) throw error;
+			goOn(); // a tool may catch a timeout, and act without an answer
+			await this.checkpoint();
+			throw error;
+		});
+		goOn?.();
 		// A worker that was frozen or cut off may get an answer before it hears that its run has ended (R4334).
 		signal.throwIfAborted();
-		await this.#save(() => this.#draft.cutOff());
+		await this.#saveSoFar();
 		signal.throwIfAborted();
 		return answer;
 	}

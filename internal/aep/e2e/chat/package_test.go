@@ -43,7 +43,7 @@ func TestThePackageOutlastsWorkersAndRelays(t *testing.T) {
 	runPackageCases(t, "package_outages.mjs")
 }
 
-// Covers R4620.
+// Covers R4620, R4621.
 func TestThePackageOutlastsDeploys(t *testing.T) {
 	runPackageCases(t, "package_deploys.mjs")
 }

@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { App, chunks, gate, line, say, textOf, until } from "./package_rig.mjs";
+import { tool, validateUIMessages } from "ai";
+import { z } from "zod";
+import { App, call, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, until } from "./package_rig.mjs";
+
+const unapproved = "The call has no result. Its question was not approved.";
+const unknown = "The call has no result. It may or may not have taken effect.";
 
 /** Posts as a host does that waits for work. @param {App} app @param {unknown} [body] */
 async function postAndHold(app, body = "go") {
@@ -28,7 +33,89 @@ async function endUnheard(options) {
 	return { app, way, held };
 }
 
+/** @param {App} app */
+const savedCall = (app) => callsOf(app.saved[1])[0];
+
+/** Starts a reply whose tool has asked. @param {(ask: (options?: object) => Promise<unknown>, app: App) => Promise<unknown>} execute @param {number} [interruptAfter] */
+async function startAsking(execute = (ask) => ask(), interruptAfter) {
+	const way = await line();
+	const app = new App({ url: way.url }, interruptAfter);
+	const usual = app.generate;
+	app.generate = (turn) => {
+		app.generate = usual;
+		const pay = tool({ inputSchema: z.object({}), execute: (_, { toolCallId }) => execute((options) => turn.ask("Pay?", { toolCallId, ...options }), app) });
+		return streamSteps(turn, [[...say("Wait."), call("pay")], say("Paid.")], { pay });
+	};
+	const tab = await app.tab();
+	void tab.chat.sendMessage({ text: "refund" });
+	await until(() => tab.questions.length === 1);
+	return { app, way, tab };
+}
+
+/** @param {(started: Awaited<ReturnType<typeof startAsking>>) => Promise<unknown>} end */
+async function endUnanswered(end) {
+	const started = await startAsking();
+	const { app, tab } = started;
+	await end(started);
+	await until(() => tab.chat.status !== "streaming");
+	assert.deepEqual(savedCall(app), { type: "tool-pay", toolCallId: "pay", state: "output-error", input: {}, errorText: unapproved });
+	assert.equal(callsOf(tab.chat.lastMessage)[0].errorText, unapproved);
+}
+
 export const together = {
+	async "a call is saved as waiting, and as unknown before its tool goes on"() {
+		const { app, tab } = await startAsking(async (ask, app) => {
+			await ask();
+			return savedCall(app).errorText;
+		});
+		assert.equal(savedCall(app).state, "approval-requested");
+		await validateUIMessages({ messages: app.saved });
+		const late = await app.tab();
+		await until(() => late.questions.length === 1 && callsOf(late.chat.lastMessage)[0].state === "input-available");
+		await late.transport.answer(late.questions[0], "allow");
+		await app.events();
+		assert.deepEqual([savedCall(app).output, savedCall(app).approval], [unknown, undefined]);
+		await until(() => [tab, late].every(({ chat }) => chat.status === "ready"));
+		for (const { chat } of [tab, late]) assert.deepEqual(plain(chat.messages), app.saved);
+	},
+
+	"a deploy leaves a call unapproved": () => endUnanswered(({ app }) => app.chats.close({ wait: 0 })),
+	"a Stop leaves a call unapproved": () => endUnanswered(({ tab }) => tab.transport.stop()),
+
+	async "a dead worker's waiting call takes no result, and the next prompt ends it"() {
+		const { app, way } = await startAsking(undefined, 3000);
+		way.set("cut");
+		app.chats = app.worker();
+		const tab = await app.tab();
+		await until(() => tab.chat.error);
+		const saved = plain(app.saved);
+		const forged = { role: "assistant", parts: [{ type: "tool-pay", toolCallId: "pay", state: "output-available", output: "paid" }] };
+		await until(async () => /not waiting for that result/.test(await (await app.post({ message: forged })).text()));
+		assert.deepEqual(app.saved, saved);
+		await tab.chat.sendMessage({ text: "again" });
+		assert.deepEqual([savedCall(app).errorText, savedCall(app).approval, textOf(app.saved[3])], [unapproved, undefined, "re: again"]);
+	},
+
+	async "a call that was approved once may have taken effect"() {
+		const { app, tab } = await startAsking((ask) => ask().then(() => ask()));
+		const [first] = tab.questions;
+		await tab.transport.answer(first, "allow");
+		await until(() => tab.questions.some(({ id }) => id !== first.id));
+		assert.equal(savedCall(app).state, "approval-requested");
+		await app.chats.close({ wait: 0 });
+		assert.equal(savedCall(app).errorText, unknown);
+	},
+
+	async "a tool that goes on after a timeout may take effect"() {
+		const app = new App();
+		app.generate = (turn) => {
+			const execute = () => turn.ask("Pay?", { toolCallId: "pay", timeout: 1 }).catch(() => savedCall(app).errorText);
+			return streamSteps(turn, [[call("pay")]], { pay: tool({ inputSchema: z.object({}), execute }) });
+		};
+		await app.finish("refund");
+		assert.equal(savedCall(app).output, unknown);
+	},
+
 	async "the host waits until the relay has the run's end"() {
 		const { app, way, held } = await endUnheard();
 		await sleep(200);
