@@ -16,7 +16,14 @@ async function get(path) {
 }
 
 const { url, prefix } = await (await get("/me")).json();
-const sluice = connect({ url, token: async () => (await get("/token")).text() });
+const sluice = connect({ url, token, keepToken: true });
+
+async function token() {
+	const response = await fetch("/token");
+	if (response.status === 401 || response.status === 403) return ""; // the user is signed out
+	if (!response.ok) throw new Error(`/token has the status ${response.status}`);
+	return response.text();
+}
 
 /** @param {{id: string}} props */
 function Chat({ id }) {

@@ -14,6 +14,11 @@ export interface Options {
 	 * By default `AEP_TOKEN`, `AEP_TOKEN_FILE` or the saved login's.
 	 */
 	token?: string | (() => string | Promise<string>);
+	/**
+	 * For a page: if the `token` function throws or takes over 2 s, uses its last signed token until that expires.
+	 * The function must return "" once the user is signed out. Calls then fail as `unauthorized`, with the reason "signed-out".
+	 */
+	keepToken?: boolean;
 	/** The `agent` of this client's events. By default "client". */
 	agent?: string;
 	/** A handler for each type of command that this client's sessions accept. */

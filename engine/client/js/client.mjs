@@ -347,6 +347,11 @@ class HTTPError extends Error {
 		if (status < 400) this.message = `it redirects to ${target}, and no request follows that: use the relay's own address`;
 		else this.message = `the server answers ${status}: ${String(json?.detail ?? body).trim().slice(0, 500)}`;
 	}
+
+	/** Reports whether the relay itself takes the token for nobody's. With 403, it knows the user, who lacks a right. */
+	refusesToken() {
+		return this.status === 401 && this.isRelays;
+	}
 }
 
 /** Reports whether a refusal has the relay's own form. @param {number} status @param {Headers} headers @param {Json | undefined} json its body */
@@ -370,6 +375,9 @@ const patienceFor = (heartbeat) => 2.5 * boundedWait(heartbeat);
 
 /** Returns the milliseconds that a message may take while its progress cannot be seen: 64 kbit/s. @param {number} bytes */
 const slowestTime = (bytes) => bytes / 8;
+
+/** The code of a Denial, if a client with keepToken gets no token that the relay takes (R4612). */
+const signedOut = "signed-out";
 
 /** A token is refused or unusable. That is final only for a fixed one. */
 class Denial extends Error {
@@ -659,7 +667,10 @@ class Retry {
 	/** @param {Denial} denial */
 	#noteDenial({ code }) {
 		const since = this.denial?.since ?? performance.now();
+		// The first refusal may be of a kept token, or of one that has just expired.
+		const isSignedOut = code === signedOut && this.denial?.code === signedOut;
 		this.denial = { code, since };
+		if (isSignedOut && !this.#onRevoked) throw this.failure();
 		if (!this.#relay.renews) throw this.failure();
 		if (performance.now() - since < this.#relay.timeout) return;
 		if (!this.#onRevoked) throw this.failure();
@@ -1271,13 +1282,22 @@ function savedLogin(url) {
 	return login && { url: normalAddress(login.url), token: login.token, adapter_token: login.up === true ? login.token : login.adapter_token };
 }
 
-/** Returns when a signed token expires, in Unix milliseconds, or NaN. @param {string} token */
-function expiryOf(token) {
+/** Returns a signed token's claims, without checking them. @param {unknown} token */
+function claimsOf(token) {
 	try {
-		return parse(atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")))?.exp * 1000;
+		return parse(atob(String(token).split(".")[1].replaceAll("-", "+").replaceAll("_", "/")));
 	} catch {
-		return NaN;
+		return undefined;
 	}
+}
+
+/** Returns when a signed token expires, in Unix milliseconds, or NaN. @param {string} token */
+const expiryOf = (token) => claimsOf(token)?.exp * 1000;
+
+/** Returns the milliseconds for which a new signed token is valid, or NaN. With iat, this machine's clock may be wrong. @param {unknown} token */
+function lifetimeOf(token) {
+	const claims = claimsOf(token);
+	return (claims?.exp - (claims?.iat ?? Date.now() / 1000)) * 1000;
 }
 
 // ---- window.mjs
@@ -2826,6 +2846,72 @@ class Detour {
 	}
 }
 
+// ---- keeper.mjs
+// The option keepToken (R4610 to R4612).
+
+/** How long a request waits for the token function, if a kept token could replace it. */
+const patience = 2000;
+
+/**
+ * Lets the last signed token stand in for a token function that fails or is slow.
+ *
+ * Each result of the function says who the user is now, so it replaces the one before, even if it
+ * cannot be kept itself. Calls may overlap. The one that began last has the latest login.
+ */
+class Keeper {
+	#source;
+	#calls = 0;
+	/** The number of the call that gave #latest. */
+	#latestCall = 0;
+	/** @type {unknown} */
+	#latest;
+	/** When #latest expires, or NaN. It is by the wall clock, which goes on while the machine sleeps. */
+	#expiry = NaN;
+	#isForgotten = false;
+
+	/** @param {() => unknown} source the token function */
+	constructor(source) {
+		this.#source = source;
+	}
+
+	/** Returns the function's result, with "" for an empty one, or else the kept token. @param {AbortSignal} signal */
+	async token(signal) {
+		const result = this.#call();
+		try {
+			return await within(result, patience, signal, "the token function");
+		} catch {
+			const isKept = !this.#isForgotten && Date.now() < this.#expiry;
+			return isKept ? this.#latest : result;
+		}
+	}
+
+	/** @param {string} token which the relay has refused */
+	forget(token) {
+		if (token === this.#latest) this.#isForgotten = true;
+	}
+
+	/** Notes the result also if its request has stopped waiting. */
+	async #call() {
+		this.#calls++;
+		const number = this.#calls;
+		const given = await Promise.resolve().then(this.#source) ?? "";
+		const result = typeof given === "string" ? given.trim() : given;
+		if (number > this.#latestCall) this.#keep(result, number);
+		if (result !== "") return this.#latest;
+		// Even a call that was overtaken may have reached the application's server last.
+		this.#isForgotten = true;
+		return "";
+	}
+
+	/** @param {unknown} result @param {number} number of its call */
+	#keep(result, number) {
+		if (result !== this.#latest) this.#expiry = Date.now() + lifetimeOf(result);
+		this.#latest = result;
+		this.#latestCall = number;
+		this.#isForgotten = false;
+	}
+}
+
 // ---- relay.mjs
 // The relay's address and tokens, and requests over HTTP.
 
@@ -2841,11 +2927,13 @@ class Relay {
 	/** @type {api.Options["token"]} */
 	#source;
 	#login;
+	#keeper;
 	hasAnswered = false;
 	host = runtime?.getBuiltinModule("node:os").hostname() ?? "browser";
 
 	/** @param {api.Options} options */
-	constructor({ url, token, agent = "client", timeout = 30_000, heartbeat = 5000, onProblem = (error) => console.warn(`sluice: ${error.message}`) }) {
+	constructor({ url, token, keepToken = false, agent = "client", timeout = 30_000, heartbeat = 5000, onProblem = (error) => console.warn(`sluice: ${error.message}`) }) {
+		demand(typeof keepToken === "boolean", "keepToken must be true or false");
 		demand(isName(agent), "agent must be a name");
 		demand(isPositive(timeout), "timeout must be a positive number of milliseconds");
 		demand(isPositive(heartbeat), "heartbeat must be a positive number of milliseconds");
@@ -2865,6 +2953,7 @@ class Relay {
 		}
 		this.url = this.#login.url || normalAddress(defaultAddress());
 		this.renews = typeof this.#source === "function";
+		this.#keeper = keepToken && typeof token === "function" ? new Keeper(token) : undefined;
 		this.hasToken = this.renews || this.#login.token !== "";
 		this.agent = agent;
 		this.source = `aep://${encodeURIComponent(this.host)}/agent/${encodeURIComponent(agent)}`;
@@ -2882,10 +2971,12 @@ class Relay {
 	/** @param {TokenUse} use @param {AbortSignal} signal @returns {Promise<string>} */
 	async token(use, signal) {
 		if (typeof this.#source !== "function") return this.#login[use];
-		const text = Promise.resolve().then(this.#source).catch((error) => {
+		const call = this.#keeper?.token(signal) ?? Promise.resolve().then(this.#source);
+		const text = call.catch((error) => {
 			throw new Error(`the token function failed: ${describe(error)}`);
 		});
 		const given = await within(text, this.timeout, signal, "the token function");
+		if (this.#keeper && given === "") throw new Denial("the user is signed out", signedOut);
 		try {
 			return loginOf(given, this.url)[use];
 		} catch (error) {
@@ -2911,8 +3002,12 @@ class Relay {
 		// If the proxy has failed its probe, a fetch that the program has replaced may still know a way.
 		const lastResort = (/** @type {unknown} */ proxysError) => request(directRoute, firstPatience).catch(() => Promise.reject(proxysError));
 		const response = await this.route("fetch", signal).then(request, lastResort);
-		if (!response.ok) throw new HTTPError(response, await within(response.text(), 10_000, signal, "the request"));
-		return response;
+		if (response.ok) return response;
+		const error = new HTTPError(response, await within(response.text(), 10_000, signal, "the request"));
+		if (!this.#keeper || !error.refusesToken()) throw error;
+		// A socket's refusal is also seen here, because Connection asks over HTTP why a handshake has failed.
+		this.#keeper.forget(token);
+		throw new Denial(`the user is signed out: ${error.message}`, signedOut);
 	}
 
 	/**

@@ -68,3 +68,8 @@ func TestRepliesAtTheirLimits(t *testing.T) {
 func TestTheWindowOnASimulatedClock(t *testing.T) {
 	runNode(t, "testdata/window.mjs")
 }
+
+// Covers R4610, R4611, R4612.
+func TestAKeptTokenStandsInOnlyForItsOwnUser(t *testing.T) {
+	runNode(t, "--no-warnings", "testdata/keptoken.mjs")
+}

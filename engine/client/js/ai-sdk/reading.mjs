@@ -102,7 +102,8 @@ export class Reading {
 			} catch (error) {
 				signal.throwIfAborted();
 				if (isClosed(error)) return;
-				if (/** @type {SluiceError} */ (error).kind === "usage") throw error;
+				const { kind, reason } = /** @type {SluiceError} */ (error);
+				if (kind === "usage" || reason === "signed-out") throw error;
 				await backOff(failures, signal);
 			}
 		}

@@ -19,6 +19,11 @@ export class HTTPError extends Error {
 		if (status < 400) this.message = `it redirects to ${target}, and no request follows that: use the relay's own address`;
 		else this.message = `the server answers ${status}: ${String(json?.detail ?? body).trim().slice(0, 500)}`;
 	}
+
+	/** Reports whether the relay itself takes the token for nobody's. With 403, it knows the user, who lacks a right. */
+	refusesToken() {
+		return this.status === 401 && this.isRelays;
+	}
 }
 
 /** Reports whether a refusal has the relay's own form. @param {number} status @param {Headers} headers @param {Json | undefined} json its body */
@@ -42,6 +47,9 @@ export const patienceFor = (heartbeat) => 2.5 * boundedWait(heartbeat);
 
 /** Returns the milliseconds that a message may take while its progress cannot be seen: 64 kbit/s. @param {number} bytes */
 export const slowestTime = (bytes) => bytes / 8;
+
+/** The code of a Denial, if a client with keepToken gets no token that the relay takes (R4612). */
+export const signedOut = "signed-out";
 
 /** A token is refused or unusable. That is final only for a fixed one. */
 export class Denial extends Error {

@@ -104,11 +104,20 @@ export function savedLogin(url) {
 	return login && { url: normalAddress(login.url), token: login.token, adapter_token: login.up === true ? login.token : login.adapter_token };
 }
 
-/** Returns when a signed token expires, in Unix milliseconds, or NaN. @param {string} token */
-export function expiryOf(token) {
+/** Returns a signed token's claims, without checking them. @param {unknown} token */
+function claimsOf(token) {
 	try {
-		return parse(atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")))?.exp * 1000;
+		return parse(atob(String(token).split(".")[1].replaceAll("-", "+").replaceAll("_", "/")));
 	} catch {
-		return NaN;
+		return undefined;
 	}
+}
+
+/** Returns when a signed token expires, in Unix milliseconds, or NaN. @param {string} token */
+export const expiryOf = (token) => claimsOf(token)?.exp * 1000;
+
+/** Returns the milliseconds for which a new signed token is valid, or NaN. With iat, this machine's clock may be wrong. @param {unknown} token */
+export function lifetimeOf(token) {
+	const claims = claimsOf(token);
+	return (claims?.exp - (claims?.iat ?? Date.now() / 1000)) * 1000;
 }

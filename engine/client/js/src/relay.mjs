@@ -2,8 +2,9 @@
 
 import { Detour, firstPatience } from "./detour.mjs";
 import { demand, describe } from "./errors.mjs";
-import { Denial, HTTPError } from "./failures.mjs";
+import { Denial, HTTPError, signedOut } from "./failures.mjs";
 import { runtime } from "./host.mjs";
+import { Keeper } from "./keeper.mjs";
 import { loginOf, normalAddress, savedLogin, tokenFile } from "./login.mjs";
 import { directRoute, proxyFor } from "./proxy.mjs";
 import { withChild, within } from "./time.mjs";
@@ -25,11 +26,13 @@ export class Relay {
 	/** @type {api.Options["token"]} */
 	#source;
 	#login;
+	#keeper;
 	hasAnswered = false;
 	host = runtime?.getBuiltinModule("node:os").hostname() ?? "browser";
 
 	/** @param {api.Options} options */
-	constructor({ url, token, agent = "client", timeout = 30_000, heartbeat = 5000, onProblem = (error) => console.warn(`sluice: ${error.message}`) }) {
+	constructor({ url, token, keepToken = false, agent = "client", timeout = 30_000, heartbeat = 5000, onProblem = (error) => console.warn(`sluice: ${error.message}`) }) {
+		demand(typeof keepToken === "boolean", "keepToken must be true or false");
 		demand(isName(agent), "agent must be a name");
 		demand(isPositive(timeout), "timeout must be a positive number of milliseconds");
 		demand(isPositive(heartbeat), "heartbeat must be a positive number of milliseconds");
@@ -49,6 +52,7 @@ export class Relay {
 		}
 		this.url = this.#login.url || normalAddress(defaultAddress());
 		this.renews = typeof this.#source === "function";
+		this.#keeper = keepToken && typeof token === "function" ? new Keeper(token) : undefined;
 		this.hasToken = this.renews || this.#login.token !== "";
 		this.agent = agent;
 		this.source = `aep://${encodeURIComponent(this.host)}/agent/${encodeURIComponent(agent)}`;
@@ -66,10 +70,12 @@ export class Relay {
 	/** @param {TokenUse} use @param {AbortSignal} signal @returns {Promise<string>} */
 	async token(use, signal) {
 		if (typeof this.#source !== "function") return this.#login[use];
-		const text = Promise.resolve().then(this.#source).catch((error) => {
+		const call = this.#keeper?.token(signal) ?? Promise.resolve().then(this.#source);
+		const text = call.catch((error) => {
 			throw new Error(`the token function failed: ${describe(error)}`);
 		});
 		const given = await within(text, this.timeout, signal, "the token function");
+		if (this.#keeper && given === "") throw new Denial("the user is signed out", signedOut);
 		try {
 			return loginOf(given, this.url)[use];
 		} catch (error) {
@@ -95,8 +101,12 @@ export class Relay {
 		// If the proxy has failed its probe, a fetch that the program has replaced may still know a way.
 		const lastResort = (/** @type {unknown} */ proxysError) => request(directRoute, firstPatience).catch(() => Promise.reject(proxysError));
 		const response = await this.route("fetch", signal).then(request, lastResort);
-		if (!response.ok) throw new HTTPError(response, await within(response.text(), 10_000, signal, "the request"));
-		return response;
+		if (response.ok) return response;
+		const error = new HTTPError(response, await within(response.text(), 10_000, signal, "the request"));
+		if (!this.#keeper || !error.refusesToken()) throw error;
+		// A socket's refusal is also seen here, because Connection asks over HTTP why a handshake has failed.
+		this.#keeper.forget(token);
+		throw new Denial(`the user is signed out: ${error.message}`, signedOut);
 	}
 
 	/**

@@ -1,7 +1,7 @@
 // Retries after an outage (R2757).
 
 import { describe, SluiceError } from "./errors.mjs";
-import { Denial, Disconnect, HTTPError } from "./failures.mjs";
+import { Denial, Disconnect, HTTPError, signedOut } from "./failures.mjs";
 import { backOff, sleep } from "./time.mjs";
 
 /** @import * as api from "../client.mjs" */
@@ -73,7 +73,10 @@ export class Retry {
 	/** @param {Denial} denial */
 	#noteDenial({ code }) {
 		const since = this.denial?.since ?? performance.now();
+		// The first refusal may be of a kept token, or of one that has just expired.
+		const isSignedOut = code === signedOut && this.denial?.code === signedOut;
 		this.denial = { code, since };
+		if (isSignedOut && !this.#onRevoked) throw this.failure();
 		if (!this.#relay.renews) throw this.failure();
 		if (performance.now() - since < this.#relay.timeout) return;
 		if (!this.#onRevoked) throw this.failure();

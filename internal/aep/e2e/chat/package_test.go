@@ -3,6 +3,7 @@ package chat
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/testrig/manual"
@@ -50,8 +51,9 @@ func TestThePackageOutlastsDeploys(t *testing.T) {
 
 // runPackageCases runs the cases of one script in Node, against the packed
 // client, the real SDK and a relay that the script can restart.
-// SLUICE_CASE selects cases by a part of their names.
-func runPackageCases(t *testing.T, cases string) {
+// SLUICE_CASE selects cases by a part of their names. Any access is added to
+// the relay's access file.
+func runPackageCases(t *testing.T, cases string, access ...string) {
 	t.Parallel()
 	modules := packages.Modules(t)
 	root, err := filepath.Abs(manual.Path(t, ".."))
@@ -59,7 +61,7 @@ func runPackageCases(t *testing.T, cases string) {
 		t.Fatal(err)
 	}
 	settings := []string{
-		testrelay.Access(t, packageGrants), "SLUICE_SURFACES=aep", "SLUICE_HISTORY=1GiB",
+		testrelay.Access(t, packageGrants+strings.Join(access, "")), "SLUICE_SURFACES=aep", "SLUICE_HISTORY=1GiB",
 		"SLUICE_DATA=" + t.TempDir(), "AEP_PORT=" + testrelay.FixedPort(t),
 	}
 	relay := testrelay.SpawnKilled(t, settings...)
