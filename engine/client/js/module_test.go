@@ -73,3 +73,8 @@ func TestTheWindowOnASimulatedClock(t *testing.T) {
 func TestAKeptTokenStandsInOnlyForItsOwnUser(t *testing.T) {
 	runNode(t, "--no-warnings", "testdata/keptoken.mjs")
 }
+
+// Covers R4613.
+func TestACommandsTimeStartsAgainWithEachStep(t *testing.T) {
+	runNode(t, "--no-warnings", "testdata/slowcommand.mjs")
+}

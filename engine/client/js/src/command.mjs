@@ -14,17 +14,23 @@ import { bytesOf, isName, isPositive, MiB, newID, parse, stringify } from "./val
 /** @import { Timer } from "./time.mjs" */
 /** @import { Json } from "./values.mjs" */
 
-/** Binds an answer to the question that the caller has seen. @param {Relay} relay @param {Json} data @param {Json} question @param {AbortSignal} signal */
-async function bindAnswer(relay, data, question, signal) {
+/** Binds an answer to the question that the caller has seen. @param {Relay} relay @param {Json} data @param {Json} question @param {string} token @param {AbortSignal} signal */
+async function bindAnswer(relay, data, question, token, signal) {
 	// An older relay ignores check, and lists one session (R3201).
-	const list = parse(await relay.read("/sessions?limit=1&check=1", await relay.token("token", signal), signal));
+	const list = parse(await relay.read("/sessions?limit=1&check=1", token, signal));
 	if (!list) throw new Error("the server answers with a page that is not the relay's");
 	return { ...data, sluicedigests: [digest(question.data)], sluiceceiling: list.ceiling };
 }
 
 /** One command. It counts the copies that may have arrived, because a refusal speaks for one copy only (R1743). */
 export class Order {
-	#startedAt = performance.now();
+	/** @type {Set<string>} the steps that have completed */
+	#steps = new Set();
+	/** When the latest of them did. */
+	#startedAt = 0;
+	/** @type {Timer} */
+	#deadline;
+	#giveUp = () => {};
 	#copies = 0;
 	#rejections = 0;
 	#isSubscribed = false;
@@ -55,12 +61,15 @@ export class Order {
 		const { relay, event, question } = this;
 		const { signal } = call;
 		const retry = new Retry(relay);
-		const deadline = later(this.timeout, () => call.abort(this.#refusal ?? retry.failure()));
+		this.#giveUp = () => call.abort(this.#refusal ?? retry.failure());
+		this.#noteStep("start");
 		try {
-			if (question?.data) event.data = await retry.run(signal, () => bindAnswer(relay, event.data, question, signal));
+			if (question?.data) await retry.run(signal, () => this.#bind(question, signal));
 			const text = JSON.stringify(event);
 			return await retry.run(signal, async () => {
 				const connection = await Connection.open(relay, "token", "control", signal);
+				this.#noteStep("socket's token");
+				connection.onOpen = () => this.#noteStep("handshake");
 				return connection.converse({}, signal, (message) => this.#receive(message, connection, text)).finally(() => clearTimeout(this.#timer));
 			});
 		} catch (error) {
@@ -68,8 +77,25 @@ export class Order {
 			if (isRejected || this.#copies === 0) throw error;
 			throw new SluiceError("unanswered", `the agent has not acknowledged ${event.type}, which may have been applied`);
 		} finally {
-			clearTimeout(deadline);
+			clearTimeout(this.#deadline);
 		}
+	}
+
+	/** Starts the timeout again (R4613). A step counts once, or retries would never end. @param {string} step */
+	#noteStep(step) {
+		if (this.#steps.has(step)) return;
+		this.#steps.add(step);
+		this.#startedAt = performance.now();
+		clearTimeout(this.#deadline);
+		this.#deadline = later(this.timeout, this.#giveUp);
+	}
+
+	/** @param {Json} question @param {AbortSignal} signal */
+	async #bind(question, signal) {
+		const token = await this.relay.token("token", signal);
+		this.#noteStep("request's token");
+		this.event.data = await bindAnswer(this.relay, this.event.data, question, token, signal);
+		this.#noteStep("ceiling");
 	}
 
 	/** @param {Json} message @param {Connection} connection @param {string} text the command @returns {api.Event | void} */
@@ -85,10 +111,12 @@ export class Order {
 			sendIn(this.timeout / 4);
 		};
 		if (message.type === "hello") {
+			this.#noteStep("hello");
 			this.#isSubscribed = false;
 			this.#rejections = 0; // the replay repeats them
 			connection.send(JSON.stringify({ type: "subscribe", id: "ack", filter: { session, cause: id }, from: [{ session }], delay: "0" }));
 		} else if (message.type === "subscribed") {
+			this.#noteStep("subscription");
 			this.#isSubscribed = true;
 			send();
 		} else if (message.type === "error" && !this.#isSubscribed) {

@@ -25,6 +25,8 @@ export class Connection {
 	#heartbeatAt = 0;
 	/** In milliseconds, as the hellos have taken. */
 	roundTrip = 0;
+	/** Called when the WebSocket's handshake is complete. */
+	onOpen = () => {};
 
 	/**
 	 * @param {Relay} relay @param {TokenUse} use @param {"publish" | "control" | "observe"} right @param {AbortSignal} signal
@@ -144,6 +146,8 @@ export class Connection {
 		const role = this.right === "publish" ? "emitter" : "consumer";
 		const experimental = { ...capabilities.experimental, heartbeat_ms: heartbeat };
 		this.#isOpen = true;
+		this.#watchdog.reset(this.#patience); // the handshake's response is no silence
+		this.onOpen();
 		this.#greetedAt = performance.now();
 		this.send(JSON.stringify({ type: "hello", versions: ["0.1"], role, identity: { agent, instance }, capabilities: { ...capabilities, experimental } }));
 	}
