@@ -7,6 +7,7 @@ import { createRoot } from "react-dom/client";
 import { Composer, Message, Question } from "./views.jsx";
 
 /** @import { Event } from "@sluice-relay/client" */
+/** @import { Refusal } from "@sluice-relay/client/ai-sdk" */
 
 /** @param {string} path */
 async function get(path) {
@@ -25,18 +26,21 @@ async function token() {
 	return response.text();
 }
 
+const timeZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
+
 /** @param {{id: string}} props */
 function Chat({ id }) {
 	const api = `/chats/${id}`;
 	const transport = useMemo(() => new SluiceTransport({ sluice, session: prefix + id, api }), [id, api]);
 	const [questions, setQuestions] = useState(/** @type {Event[]} */ ([]));
+	const [refusal, setRefusal] = useState(/** @type {Refusal | undefined} */ (undefined));
 	const { messages, setMessages, sendMessage, regenerate, resumeStream, addToolOutput, status, error } = useChat({
 		transport,
 		resume: true,
 		sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls,
 		onToolCall({ toolCall: { toolName, toolCallId } }) {
 			if (toolName !== "timeZone") return;
-			addToolOutput({ tool: toolName, toolCallId, output: Intl.DateTimeFormat().resolvedOptions().timeZone });
+			addToolOutput({ tool: toolName, toolCallId, output: timeZone() });
 		},
 	});
 
@@ -45,20 +49,26 @@ function Chat({ id }) {
 		transport.watch({
 			signal: watching.signal,
 			async onChange() {
-				setMessages(await (await get(api)).json());
+				const transcript = await (await get(api)).json();
+				setMessages(transcript);
 				resumeStream();
+				return transcript;
 			},
 			onQuestions: setQuestions,
+			onRefusal: setRefusal,
+			repeatable: { timeZone },
+			addToolOutput,
 		});
 		return () => watching.abort();
-	}, [transport, api, setMessages, resumeStream]);
+	}, [transport, api, setMessages, resumeStream, addToolOutput]);
 
 	const isBusy = status === "submitted" || status === "streaming";
+	const problem = error ?? refusal?.error;
 	return <main>
 		{messages.map((message) => <Message key={message.id} {...{ message, isBusy, sendMessage, regenerate }} />)}
 		{questions.map((question) => <Question key={question.id} question={question} answer={(option) => transport.answer(question, option)} />)}
-		{error && <p role="alert">{error.message}</p>}
-		<Composer isBusy={isBusy} send={sendMessage} stop={() => transport.stop()} />
+		{problem && <p role="alert">{problem.message}</p>}
+		<Composer isBusy={isBusy} refusal={refusal} send={sendMessage} stop={() => transport.stop()} />
 	</main>;
 }
 

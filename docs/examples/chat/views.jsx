@@ -1,9 +1,10 @@
 // What the chat looks like. Nothing here talks to the relay.
 import { getToolName, isToolUIPart } from "ai";
-import { useState } from "react";
+import { useEffect, useRef, useState } from "react";
 
 /** @import { UseChatHelpers } from "@ai-sdk/react" */
 /** @import { Event } from "@sluice-relay/client" */
+/** @import { Refusal } from "@sluice-relay/client/ai-sdk" */
 /** @import { UIMessage } from "ai" */
 /** @typedef {UseChatHelpers<UIMessage>} Chat */
 
@@ -39,8 +40,14 @@ export function Question({ question, answer }) {
 	</section>;
 }
 
-/** @param {{isBusy: boolean, send: Chat["sendMessage"], stop: () => Promise<void>}} props */
-export function Composer({ isBusy, send, stop }) {
+/** @param {{isBusy: boolean, refusal?: Refusal, send: Chat["sendMessage"], stop: () => Promise<void>}} props */
+export function Composer({ isBusy, refusal, send, stop }) {
+	const input = useRef(/** @type {HTMLInputElement | null} */ (null));
+	// A refused prompt comes back, in front of whatever the user has typed since.
+	useEffect(() => {
+		if (refusal?.text && input.current) input.current.value = `${refusal.text} ${input.current.value}`.trim();
+	}, [refusal]);
+
 	/** @param {import("react").SyntheticEvent<HTMLFormElement>} event */
 	function submit(event) {
 		event.preventDefault();
@@ -50,7 +57,7 @@ export function Composer({ isBusy, send, stop }) {
 		form.reset();
 	}
 	return <form onSubmit={submit}>
-		<input name="prompt" aria-label="Message" autoComplete="off" required />
+		<input ref={input} name="prompt" aria-label="Message" autoComplete="off" required />
 		{isBusy ? <Command run={stop}>Stop</Command> : <button onClick={ignoreSecondClick}>Send</button>}
 		<input name="attachment" aria-label="Attachment" type="file" />
 	</form>;

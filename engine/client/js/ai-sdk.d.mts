@@ -1,6 +1,6 @@
 // The page's half of a chat with Vercel's AI SDK. It is tested with version 7 of `ai`, and imports only its types.
 // All durations are in milliseconds.
-import type { ChatTransport, HttpChatTransportInitOptions, UIMessage, UIMessageChunk } from "ai";
+import type { ChatTransport, FileUIPart, HttpChatTransportInitOptions, UIMessage, UIMessageChunk } from "ai";
 import type { Client, Event } from "./client.mjs";
 
 /** `api`, `headers`, `body`, `credentials`, `fetch` and `prepareSendMessagesRequest` work as in the SDK's own transport. */
@@ -13,16 +13,38 @@ export interface TransportOptions<M extends UIMessage = UIMessage> extends Omit<
 	interruptAfter?: number;
 }
 
+/** A prompt that your server has refused with a status from 400 to 499, or with 503. */
+export interface Refusal {
+	/** It has the response's text, and its `statusCode`. */
+	error: Error;
+	/** What the user has sent. After a request to regenerate, both are empty. */
+	text: string;
+	files: FileUIPart[];
+}
+
 export interface WatchOptions {
 	/** Ends the watch, and this tab's reading of replies. The replies go on. */
 	signal?: AbortSignal;
 	/**
 	 * Must load the transcript from your server, show it, and then call `resumeStream` without waiting for that.
 	 * It is called at once, and whenever this tab may be behind. If it fails, it is called again.
+	 * With `repeatable`, it must return the transcript.
 	 */
-	onChange: () => void | Promise<void>;
+	onChange: () => void | UIMessage[] | Promise<void | UIMessage[]>;
 	/** Gets the open questions, oldest first, whenever they change. */
 	onQuestions?: (questions: Event[]) => void;
+	/**
+	 * Gets a refused prompt, and `undefined` when the next one is sent. Show its error, and put its text back into the input:
+	 * the transcript is loaded again without that prompt, and the SDK forgets its own error when it resumes.
+	 */
+	onRefusal?: (refusal: Refusal | undefined) => void;
+	/**
+	 * The page's tools that are safe to repeat, by name. Each takes a call's input, and returns its output.
+	 * This tab runs them for calls that a finished reply has left open, as when no tab was reading. It needs `addToolOutput`.
+	 */
+	repeatable?: Record<string, (input: any) => unknown>;
+	/** The function of that name from `useChat`. It gets the results of `repeatable`. */
+	addToolOutput?: (result: any) => unknown;
 	/** Gets each failure of `onChange` or of the relay, before the retry. By default they go to `console.warn`. */
 	onProblem?: (error: unknown) => void;
 }

@@ -1,5 +1,6 @@
 // The page's half of a chat with the AI SDK. ai-sdk.d.mts documents the API, and docs/protocols/chat.md is the contract.
 import { streamOf } from "./ai-sdk/reading.mjs";
+import { endWithError, refusalOf } from "./ai-sdk/refusal.mjs";
 import { post, runOf } from "./ai-sdk/request.mjs";
 import { abortable } from "./ai-sdk/signals.mjs";
 import { heartbeatIntervalOf } from "./ai-sdk/silence.mjs";
@@ -33,6 +34,7 @@ export class SluiceTransport {
 	/** @param {api.WatchOptions} options */
 	async watch(options) {
 		demand(typeof options?.onChange === "function", "onChange must be a function that loads the transcript");
+		demand(!options.repeatable || typeof options.addToolOutput === "function", "repeatable needs the chat's addToolOutput");
 		this.#watching = options.signal;
 		await new Watch(this.#tab, options).perform();
 	}
@@ -59,6 +61,7 @@ export class SluiceTransport {
 	async sendMessages(request) {
 		const hasResults = request.messages.at(-1)?.role === "assistant";
 		const reading = this.#tab.addReading(true, request.abortSignal);
+		if (!hasResults) this.#tab.setRefusal(undefined);
 		// An abort does not cancel the post: the run might start all the same, and Stop needs its name.
 		const posting = this.#post(request);
 		const previous = this.#shown;
@@ -70,6 +73,7 @@ export class SluiceTransport {
 			reading.close();
 			// Each tab runs the page's tools, and another one was faster. This finish keeps the SDK from posting again.
 			if (hasResults && /** @type {{statusCode?: number}} */ (error)?.statusCode === 409) return streamOf({ type: "finish", finishReason: "interrupted" });
+			if (!hasResults) this.#tab.setRefusal(refusalOf(request, error));
 			throw error;
 		}
 	}
@@ -90,9 +94,11 @@ export class SluiceTransport {
 		// The SDK forgets its error if there is nothing to resume.
 		if (row?.run && row.run === tab.interrupted) return streamOf({ type: "error", errorText: interruptedText });
 		if (row?.last_run?.outcome === "failed" && tab.errorText !== undefined) return streamOf({ type: "error", errorText: tab.errorText });
-		if (!row?.run) return null;
+		const refusedText = tab.refusedTextFor(row?.run);
+		if (!row?.run) return refusedText === undefined ? null : streamOf({ type: "error", errorText: refusedText });
 		this.#shown = row.run;
-		return tab.addReading(false, abortSignal).open(row.run, "start", false);
+		const reply = tab.addReading(false, abortSignal).open(row.run, "start", false);
+		return refusedText === undefined ? reply : endWithError(reply, refusedText);
 	}
 
 	/** A resume must not read the reply that this tab is reading already. @param {AbortSignal} [signal] */

@@ -28,6 +28,9 @@ export class Reading {
 	run;
 	/** Whether the SDK has got all of the run, and its end. */
 	isWhole = false;
+	#onOpen = () => {};
+	/** @type {Promise<void>} resolves when the run is known */
+	opened = new Promise((resolve) => { this.#onOpen = resolve; });
 
 	/** @param {Tab} tab @param {boolean} isOwn whether this tab has posted for the run @param {AbortSignal} [signal] */
 	constructor(tab, isOwn, signal) {
@@ -52,6 +55,7 @@ export class Reading {
 	/** @param {string} run @param {string} cursor @param {boolean} hasEarlier @returns {ReadableStream<UIMessageChunk>} */
 	open(run, cursor, hasEarlier) {
 		this.run = run;
+		this.#onOpen();
 		const chunks = this.#read(run, cursor, new Decoder(hasEarlier));
 		return new ReadableStream({
 			async pull(controller) {

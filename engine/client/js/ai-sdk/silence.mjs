@@ -16,6 +16,10 @@ const overdueIntervals = 6;
 const graceIntervals = 2;
 /** If the relay has the run's end, the tab's stream is only late. The wait is bounded, because the session may have been deleted and begun again. */
 const lateStreamTime = 30_000;
+/** A look at the session needs a limit, because the client would retry through an outage. */
+const lookIntervals = 2;
+/** On a slow link, that limit grows up to this. */
+const maxLookTime = 30_000;
 
 /** Returns the time between heartbeats. @param {number} [interruptAfter] */
 export function heartbeatIntervalOf(interruptAfter = 30_000) {
@@ -23,8 +27,8 @@ export function heartbeatIntervalOf(interruptAfter = 30_000) {
 	return interruptAfter / 10;
 }
 
-/** @param {Client} sluice @param {string} session @param {number} interval @param {AbortSignal} [signal] */
-async function isOverdue(sluice, session, interval, signal) {
+/** Reports whether the relay has stored nothing of a session for too long. @param {Client} sluice @param {string} session @param {number} interval @param {AbortSignal} [signal] */
+export async function isOverdue(sluice, session, interval, signal) {
 	const { row } = await lookUp(sluice, session, { since: `${Math.round(overdueIntervals * interval)}ms`, signal });
 	return !row;
 }
@@ -53,6 +57,7 @@ export class Silence {
 	#session;
 	#run;
 	#interval;
+	#lookLimit;
 	#wasHeard = false;
 	#hasSeenOutage = false;
 	/** @type {{position: string, deadline: number} | undefined} set while the relay answers, and shows no progress */
@@ -64,12 +69,14 @@ export class Silence {
 		this.#session = session;
 		this.#run = run;
 		this.#interval = interval;
+		this.#lookLimit = lookIntervals * interval;
 		this.#wait(signal).then(onSilent, () => {}); // the signal has aborted, or the client is closed
 	}
 
 	/** Notes an event of the run. */
 	hear() {
 		this.#wasHeard = true;
+		this.#lookLimit = lookIntervals * this.#interval;
 	}
 
 	/** @param {AbortSignal} signal */
@@ -88,17 +95,23 @@ export class Silence {
 	/** Reports whether the silence has lasted long enough. @param {AbortSignal} parent */
 	async #poll(parent) {
 		const request = childOf(parent);
-		const timer = setTimeout(() => request.abort(), 2 * this.#interval); // the client would retry through an outage
+		const timer = setTimeout(() => request.abort(), this.#lookLimit);
+		const due = performance.now() + lookIntervals * this.#interval;
 		try {
 			const { row } = await lookUp(this.#sluice, this.#session, { signal: request.signal });
 			const position = row?.run === this.#run ? positionOf(row) : "";
-			if (position === this.#count?.position) return performance.now() >= this.#count.deadline;
+			if (position === this.#count?.position) {
+				// A late answer may have waited for an outage to end, and the worker could not publish then either.
+				this.#count.deadline += Math.max(0, performance.now() - due);
+				return performance.now() >= this.#count.deadline;
+			}
 			const hasEnded = row?.run !== this.#run && Boolean(row?.run ?? row?.last_run);
 			const isOld = !hasEnded && !this.#hasSeenOutage && await isOverdue(this.#sluice, this.#session, this.#interval, request.signal);
 			const patience = (isOld ? graceIntervals : patientIntervals) * this.#interval;
 			this.#count = { position, deadline: performance.now() + (hasEnded ? Math.max(patience, lateStreamTime) : patience) };
 		} catch (error) {
 			if (isClosed(error)) throw error;
+			if (request.signal.aborted && this.#lookLimit < maxLookTime) this.#lookLimit = Math.min(2 * this.#lookLimit, maxLookTime);
 			this.#hasSeenOutage = true;
 			this.#count = undefined;
 		} finally {

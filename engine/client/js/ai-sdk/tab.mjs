@@ -2,6 +2,7 @@
 import { Reading } from "./reading.mjs";
 import { errorTextOf } from "./wire.mjs";
 
+/** @import { Refusal } from "../ai-sdk.mjs" */
 /** @import { Client, Event } from "../client.mjs" */
 
 /** The watch may be a few runs behind the readings. */
@@ -18,6 +19,10 @@ export class Tab {
 	errorText;
 	/** @type {Set<() => void>} */
 	onInterrupt = new Set();
+	/** @type {Set<(refusal: Refusal | undefined) => void>} */
+	onRefusal = new Set();
+	/** @type {{errorText: string, run?: string} | undefined} why the last prompt was refused, and the first run that was resumed after that */
+	#refused;
 
 	/** @param {Client} sluice @param {string} session @param {number} interval */
 	constructor(sluice, session, interval) {
@@ -34,13 +39,41 @@ export class Tab {
 		return reading;
 	}
 
+	/** The readings of this tab's own posts that have not ended. */
+	get busy() {
+		return this.readings.filter(({ isOwn, signal }) => isOwn && !signal.aborted);
+	}
+
 	/** Resolves when this tab is neither posting nor reading the reply to its post. */
 	async idle() {
+		while (this.busy.length > 0) await this.busy[0].done;
+	}
+
+	/** Resolves when the server has responded to all of this tab's posts. */
+	async posted() {
 		for (;;) {
-			const busy = this.readings.find(({ isOwn, signal }) => isOwn && !signal.aborted);
-			if (!busy) return;
-			await busy.done;
+			const posting = this.busy.find(({ run }) => run === undefined);
+			if (!posting) return;
+			await Promise.race([posting.opened, posting.done]);
 		}
+	}
+
+	/** @param {Refusal | undefined} refusal */
+	setRefusal(refusal) {
+		if (!refusal && !this.#refused) return;
+		this.#refused = refusal && { errorText: refusal.error.message };
+		for (const listener of this.onRefusal) listener(refusal);
+	}
+
+	/**
+	 * Returns the error that a resume must repeat, for a page that does not show refusals itself. It outlasts one run.
+	 * @param {string | undefined} run the open one
+	 */
+	refusedTextFor(run) {
+		if (!this.#refused || this.onRefusal.size > 0) return undefined;
+		this.#refused.run ??= run;
+		if (run !== undefined && run !== this.#refused.run) this.#refused = undefined;
+		return this.#refused?.errorText;
 	}
 
 	/** @param {string} run */

@@ -1,9 +1,10 @@
 // Keeps a tab current: it follows the chat's runs and questions, and has the page reload its transcript (R4350, R4351).
+import { Repeater } from "./repeat.mjs";
 import { abortable, backOff, childOf } from "./signals.mjs";
-import { Silence } from "./silence.mjs";
+import { isOverdue, Silence } from "./silence.mjs";
 import { aliveType, isClosed, lookUp, runEnds } from "./wire.mjs";
 
-/** @import { WatchOptions } from "../ai-sdk.mjs" */
+/** @import { Refusal, WatchOptions } from "../ai-sdk.mjs" */
 /** @import { Event } from "../client.mjs" */
 /** @import { Tab } from "./tab.mjs" */
 
@@ -15,8 +16,13 @@ export class Watch {
 	#tab;
 	#options;
 	#life;
+	#repeater;
+	/** Whether the relay has said which run is open. */
+	#knowsRun = false;
 	/** @type {string | undefined} the open run */
 	#run;
+	/** Whether that run's worker had long been silent when this tab looked, and has not been heard since (R4633). */
+	#isOverdue = false;
 	/** @type {Event[]} */
 	#questions = [];
 	/** @type {string | undefined} the IDs of the questions that the page has */
@@ -24,6 +30,8 @@ export class Watch {
 	/** @type {{silence: Silence, life: AbortController} | undefined} */
 	#guard;
 	#isBehind = false;
+	/** Whether the page may lack the transcript, or may have lost its prompt to an older one (R4631). */
+	#lacksMessages = true;
 	#isRefreshing = false;
 	#failures = 0;
 
@@ -32,6 +40,7 @@ export class Watch {
 		this.#tab = tab;
 		this.#options = options;
 		this.#life = childOf(options.signal);
+		this.#repeater = new Repeater(tab, options);
 	}
 
 	async perform() {
@@ -39,7 +48,9 @@ export class Watch {
 		const { signal } = this.#life;
 		if (signal.aborted) return;
 		const show = () => this.#showQuestions();
+		const showRefusal = (/** @type {Refusal | undefined} */ refusal) => this.#showRefusal(refusal);
 		tab.onInterrupt.add(show);
+		if (this.#options.onRefusal) tab.onRefusal.add(showRefusal);
 		// At once, because React's next effect may begin a reading in the same task.
 		signal.addEventListener("abort", () => tab.readings.forEach((reading) => reading.close()));
 		this.#refresh(); // the transcript does not need the relay
@@ -49,6 +60,7 @@ export class Watch {
 			if (!signal.aborted) throw error;
 		} finally {
 			tab.onInterrupt.delete(show);
+			tab.onRefusal.delete(showRefusal);
 			this.#life.abort();
 		}
 	}
@@ -69,8 +81,12 @@ export class Watch {
 	async #followUntilGap(signal) {
 		const tab = this.#tab;
 		const { row, cursor } = await lookUp(tab.sluice, tab.session, { signal });
-		this.#questions = row?.questions ?? [];
+		const questions = row?.questions ?? [];
+		const isAsking = questions.some(({ run }) => run === row?.run);
+		const isLate = isAsking && await isOverdue(tab.sluice, tab.session, tab.interval, signal);
+		this.#questions = questions;
 		this.#setRun(row?.run);
+		this.#isOverdue = isLate;
 		this.#showQuestions();
 		this.#refresh(); // a run may have ended since the transcript was loaded
 		for await (const { event } of tab.follow({ type: ["run.*", "attention.*", aliveType] }, cursor, signal)) {
@@ -102,6 +118,7 @@ export class Watch {
 			this.#setRun(run);
 			this.#refresh();
 		} else {
+			this.#isOverdue = false;
 			this.#guard?.silence.hear();
 		}
 	}
@@ -109,6 +126,8 @@ export class Watch {
 	/** @param {string | undefined} run */
 	#setRun(run) {
 		this.#run = run;
+		this.#knowsRun = true;
+		this.#isOverdue = false;
 		this.#guard?.life.abort();
 		this.#guard = undefined;
 		if (run === undefined) return;
@@ -117,13 +136,24 @@ export class Watch {
 	}
 
 	#showQuestions() {
-		const isLive = this.#run !== undefined && this.#run !== this.#tab.interrupted;
+		const isLive = this.#run !== undefined && this.#run !== this.#tab.interrupted && !this.#isOverdue;
 		const questions = this.#questions.filter(({ run }) => isLive && run === this.#run);
 		const ids = JSON.stringify(questions.map(({ id }) => id));
 		if (ids === this.#shown || this.#life.signal.aborted) return;
 		this.#shown = ids;
 		try {
 			this.#options.onQuestions?.(questions);
+		} catch (error) {
+			this.#report(error);
+		}
+	}
+
+	/** @param {Refusal | undefined} refusal */
+	#showRefusal(refusal) {
+		if (this.#life.signal.aborted) return;
+		if (refusal) this.#refresh(); // the prompt moves from the messages back to the input
+		try {
+			this.#options.onRefusal?.(refusal);
 		} catch (error) {
 			this.#report(error);
 		}
@@ -155,13 +185,17 @@ export class Watch {
 		this.#isRefreshing = true;
 		for (let failures = 0; this.#isBehind;) {
 			// The transcript would replace the prompt that the page is posting.
-			await abortable(tab.idle(), signal);
+			await abortable(this.#lacksMessages ? tab.posted() : tab.idle(), signal);
 			const { posts } = tab;
-			this.#isBehind = false;
+			// A transcript from the middle of a reply may arrive after that reply's end.
+			this.#isBehind = tab.busy.length > 0;
 			try {
-				await this.#options.onChange();
+				const transcript = await this.#options.onChange();
 				failures = 0;
-				this.#isBehind ||= tab.posts !== posts;
+				this.#lacksMessages = tab.posts !== posts;
+				this.#isBehind ||= this.#lacksMessages;
+				const isAtRest = !this.#isBehind && this.#knowsRun && this.#run === undefined && !signal.aborted;
+				if (isAtRest) this.#repeater.perform(transcript, signal).catch((error) => this.#report(error));
 			} catch (error) {
 				signal.throwIfAborted();
 				this.#report(error);

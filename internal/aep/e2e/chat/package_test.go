@@ -49,6 +49,11 @@ func TestThePackageOutlastsDeploys(t *testing.T) {
 	runPackageCases(t, "package_deploys.mjs")
 }
 
+// Covers R4330, R4630, R4631, R4632, R4633.
+func TestThePageLosesNoPromptAndNoCall(t *testing.T) {
+	runPackageCases(t, "package_page.mjs")
+}
+
 // runPackageCases runs the cases of one script in Node, against the packed
 // client, the real SDK and a relay that the script can restart.
 // SLUICE_CASE selects cases by a part of their names. Any access is added to
