@@ -10,7 +10,7 @@ export interface ChatsOptions<M extends UIMessage = UIMessage> extends Omit<Opti
 	 * Do both in one transaction, so that a worker that has lost its run cannot overwrite a later turn. `change` may be called again for a retry.
 	 */
 	update: (session: string, change: (messages: M[]) => M[]) => unknown;
-	/** Publishes the text of each prompt, so that the board shows a conversation. By default the relay gets no prompt. */
+	/** Publishes the text of each prompt, so that the board shows a conversation, and the start of the first as the chat's title. By default the relay gets no prompt. */
 	publishPrompts?: boolean;
 	/** Reports whether an attachment may have this URL, which the SDK or the model's provider will fetch. By default only `data:` URLs are accepted. */
 	allowURL?: (url: URL) => boolean;

@@ -34,12 +34,12 @@ export class Chats {
 	/** @param {api.ChatsOptions<any>} options */
 	constructor(options) {
 		demand(typeof options?.update === "function", "update must be a function that changes a chat's transcript");
-		const { update, interruptAfter, onProblem = console.error } = options;
+		const { update, interruptAfter, publishPrompts, onProblem = console.error } = options;
 		const report = (/** @type {unknown} */ error) => void Promise.resolve(error).then(onProblem).catch(console.error);
 		const interval = heartbeatIntervalOf(interruptAfter);
 		const sluice = connect({ ...options, onProblem: report, commands: { "control.cancel": (command) => this.#stop(command) } });
 		this.#options = options;
-		this.#worker = { sluice, interval, update, report };
+		this.#worker = { sluice, interval, publishPrompts, update, report };
 	}
 
 	/** @param {api.Post} post @param {api.Generate<any>} generate */
@@ -162,7 +162,7 @@ export class Chats {
 	async #announce(session, row, run, { prompt }) {
 		const { sluice } = this.#worker;
 		if (row?.run) endDeadRun(session, row);
-		const shown = this.#options.publishPrompts && prompt ? headOf(prompt) : undefined;
+		const shown = this.#worker.publishPrompts && prompt ? headOf(prompt) : undefined;
 		session.emit("run.started", { trigger: "user", prompt: shown }, { run });
 		try {
 			await sluice.flush();

@@ -10,9 +10,12 @@ import { Draft, endOfCall, isCall } from "./draft.mjs";
  * @property {Json} reply The message that the run writes: a new one, or the last of `messages`.
  * @property {Json[]} results The chunks that have ended its open calls.
  * @property {string} [prompt]
+ * @property {string} [title] The start of the prompt, if that is the chat's first with a text, and is new or edited.
  */
 
 const maxParts = 1000;
+/** In characters, for one line of the board's list. */
+const titleLength = 80;
 
 /** Its message is the body of the response, so it repeats nothing that was posted. */
 export class Refusal extends Error {
@@ -74,8 +77,21 @@ export function accept(posted, transcript, run, allowURL) {
 	// A model refuses a prompt after a call without a result.
 	const last = earlier.at(-1);
 	if (last?.role === "assistant") earlier[earlier.length - 1] = new Draft(last).cutOff();
-	const prompt = message.parts.flatMap((/** @type {Json} */ part) => part.type === "text" ? [part.text] : []).join("\n");
-	return { messages: [...earlier, message], reply: { id: run, role: "assistant", parts: [] }, results: [], prompt };
+	const prompt = textOf(message);
+	const hasTitle = message === old || earlier.some((each) => each.role === "user" && textOf(each).trim() !== "");
+	return { messages: [...earlier, message], reply: { id: run, role: "assistant", parts: [] }, results: [], prompt, title: hasTitle ? undefined : titleOf(prompt) };
+}
+
+/** @param {Json} message @returns {string} */
+function textOf({ parts = [] }) {
+	return parts.flatMap((/** @type {Json} */ part) => part.type === "text" ? [part.text] : []).join("\n");
+}
+
+/** Returns the start of a prompt, on one line. @param {string} prompt */
+function titleOf(prompt) {
+	const line = prompt.trim().replace(/\s+/g, " ");
+	const head = [...line.slice(0, 2 * titleLength)].slice(0, titleLength).join(""); // a character may take two units
+	return head === line ? line : `${head}…`;
 }
 
 /** @param {Json} part @param {(url: URL) => boolean} [allowURL] */

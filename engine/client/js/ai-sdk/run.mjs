@@ -13,7 +13,7 @@ import { aliveType, failedText, interruptedText } from "./wire.mjs";
 /** @import { ChatsOptions, Generate, Turn, Usage } from "../ai-sdk-server.mjs" */
 /** @import { Accepted } from "./post.mjs" */
 /** @import { Json } from "./wire.mjs" */
-/** @typedef {{sluice: Client, interval: number, update: ChatsOptions<any>["update"], report: (error: unknown) => void}} Worker */
+/** @typedef {{sluice: Client, interval: number, publishPrompts?: boolean, update: ChatsOptions<any>["update"], report: (error: unknown) => void}} Worker */
 /** @typedef {"stopped" | "interrupted" | "lost"} Cause */
 
 /** How long an aborted stream may go on. A tool may be about to return, and its result should be saved. */
@@ -133,7 +133,8 @@ export class Run {
 	}
 
 	async #begin() {
-		const { reply, results } = this.#accepted;
+		const { reply, results, title } = this.#accepted;
+		if (title && this.#worker.publishPrompts) await this.#encoder.emit("x.sluice.session.titled", { title });
 		await this.#encoder.add({ type: "start", messageId: reply.id, messageMetadata: reply.metadata });
 		for (const chunk of chunksOf(reply)) await this.#encoder.repeat(chunk);
 		this.#encoder.calls.adopt(reply.parts);

@@ -29,7 +29,7 @@ func TestThePackageTakesOnlyWhatAUserMayPost(t *testing.T) {
 	runPackageCases(t, "package_posts.mjs")
 }
 
-// Covers R4340, R4341, R4342, R4343, R4344, R4345, R4346, R4352, R4354.
+// Covers R4340, R4341, R4342, R4343, R4344, R4345, R4346, R4622, R4352, R4354.
 func TestThePackageCarriesEveryChunk(t *testing.T) {
 	runPackageCases(t, "package_chunks.mjs")
 }

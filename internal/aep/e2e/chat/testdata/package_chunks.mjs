@@ -120,6 +120,21 @@ export const together = {
 		}
 	},
 
+	async "the first prompt gives the title, also when it is edited"() {
+		const app = new App({ publishPrompts: true });
+		/** @param {string} id @param {string} text @param {string} [trigger] */
+		async function titlesOf(id, text, trigger) {
+			const { run } = await (await app.post({ message: { id, role: "user", parts: [{ type: "text", text }] }, trigger })).json();
+			return (await app.events(run)).filter((event) => event.run === run && event.type === "x.sluice.session.titled").map(({ data }) => data?.title);
+		}
+		assert.deepEqual(await titlesOf("blank", " "), []);
+		assert.deepEqual(await titlesOf("a", " Where is\n my parcel?"), ["Where is my parcel?"]);
+		assert.deepEqual(await titlesOf("b", "And my refund?"), []);
+		assert.deepEqual(await titlesOf("a", "ignored", "regenerate-message"), []);
+		assert.deepEqual(await titlesOf("a", `a${"📦".repeat(80)}`), [`a${"📦".repeat(79)}…`]);
+		assert.equal((await app.row()).title, `a${"📦".repeat(79)}…`);
+	},
+
 	async "a tab of 1.3.0 reads a reply"() {
 		const app = new App();
 		const { opened, open } = gate();
