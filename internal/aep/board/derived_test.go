@@ -78,7 +78,7 @@ func TestGoDerivesTheSharedCases(t *testing.T) {
 	cases.check(t, inGo, got)
 }
 
-// Covers R1245, R1246, R1750, R2650 and R4640.
+// Covers R1245, R1246, R1750, R2650, R4623 and R4640.
 func TestBoardDerivesTheSharedCases(t *testing.T) {
 	var got derived
 	runOnAssets(t, "derived.mjs", &got)

@@ -43,6 +43,7 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
  * @property {Entry[]} entries
  * @property {Map<string, Entry>} started by the key of entryOf
  * @property {Map<string | undefined, Entry>} calls by the ID of their request, and of each of their questions
+ * @property {Map<string, Entry>} unended the latest call with each `call_id`, until it ends
  * @property {Map<string, Draft>} drafts
  * @property {Entry} [reply] the latest
  * @property {boolean} showsDebug
@@ -195,16 +196,22 @@ function addQuestion({ entries, started, calls }, entry, key) {
 }
 
 /** Adds the start or the end of a call or a subagent. @param {Folding} folding @param {Entry} entry @param {string} key */
-function addStep({ entries, started, calls, changed, isPaused }, entry, key) {
+function addStep({ entries, started, calls, unended, changed, isPaused }, entry, key) {
 	const { event } = entry;
+	const callID = entry.kind === "tool" ? text(record(event.data?.tool).call_id) : "";
 	if (/\.(requested|started)$/.test(event.type)) {
 		entries.push(entry);
 		started.set(key, entry);
+		if (callID) unended.set(callID, entry);
 		if (entry.kind === "tool") calls.set(event.id, Object.assign(entry, { asked: [], isHeld: isPaused }));
 		return;
 	}
 	const call = entry.kind === "tool" ? calls.get(event.cause) : undefined;
-	const first = (call && !call.end ? call : started.get(key)) ?? entry;
+	// A tool in a chat's page gives its result in the next run, whose worker does not know the request's ID (R4623).
+	const earlier = unended.get(callID);
+	const isContinued = earlier?.isOver && !earlier.end && earlier.what === entry.what;
+	const first = (call && !call.end ? call : started.get(key)) ?? (isContinued ? earlier : entry);
+	if (first === earlier) unended.delete(callID);
 	if (first === entry) entries.push(entry);
 	if (first === started.get(key)) started.delete(key);
 	first.end = event;
@@ -295,7 +302,7 @@ function addEvent(folding, event) {
 }
 
 /** @param {boolean} showsDebug @returns {Folding} */
-export const newFolding = (showsDebug) => ({ showsDebug, entries: [], started: new Map(), calls: new Map(), drafts: new Map(), changed: new Set() });
+export const newFolding = (showsDebug) => ({ showsDebug, entries: [], started: new Map(), calls: new Map(), unended: new Map(), drafts: new Map(), changed: new Set() });
 
 /** Adds the next events, and returns the entries that they may have changed. @param {Folding} folding @param {AgentEvent[]} events oldest first */
 export function foldOn(folding, events) {
