@@ -27,10 +27,229 @@ function demand(condition, message) {
 const describe = (error) => [error?.message ?? String(error), error?.cause?.code].filter(Boolean).join(": ");
 
 // ---- host.mjs
-// What the JavaScript host can do.
+// What the JavaScript host can do (R4600). Many hosts have a part of Node's API, so each part is tried.
 
-// A static import of Node's modules would not load in a browser.
-const runtime = globalThis.process?.getBuiltinModule === undefined ? undefined : globalThis.process;
+/** Returns undefined where the host lacks or forbids what the action needs. @template T @param {() => T} action */
+function ifAble(action) {
+	try {
+		return action();
+	} catch {
+		return undefined;
+	}
+}
+
+/**
+ * The process, if it has Node's modules. A static import of them would not load in a browser.
+ * In Next's edge runtime getBuiltinModule throws, and in workerd it may have only some of them.
+ */
+const runtime = ifAble(() => globalThis.process.getBuiltinModule("node:fs")) ? globalThis.process : undefined;
+
+/** Whether this is a page or one of its workers. Deno 1 has a window too. */
+const isBrowser = !runtime && !("Deno" in globalThis) && ("window" in globalThis || "importScripts" in globalThis);
+
+/** Whether fetch can open a WebSocket, as in workerd. */
+const upgradesByFetch = "WebSocketPair" in globalThis;
+
+/** Returns a variable of the environment, or null if the host forbids reading it, as Deno may. @param {string} name */
+function variable(name) {
+	try {
+		return isBrowser ? undefined : globalThis.process?.env?.[name];
+	} catch {
+		return null;
+	}
+}
+
+function hostName() {
+	if (isBrowser) return "browser";
+	return ifAble(() => runtime?.getBuiltinModule("node:os").hostname()) ?? "unknown";
+}
+
+/** Returns the option that keeps a request from caches. With an early compatibility date, workerd refuses it. @returns {RequestInit} */
+function uncached() {
+	const options = /** @type {const} */ ({ cache: "no-store" });
+	const isRefused = upgradesByFetch && !ifAble(() => new Request("http://localhost", options));
+	return isRefused ? {} : options;
+}
+
+// ---- digest.mjs
+// The digest of a question. The board loads this module by itself, so it imports nothing.
+
+const encoder = new TextEncoder();
+
+/** @param {unknown} value @returns {value is Json} */
+const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
+
+/** @param {Uint32Array} words */
+const hex = (words) => Array.from(words, (word) => word.toString(16).padStart(8, "0")).join("");
+
+/** Returns the SHA-256 of the canonical form (R1730). @type {typeof api.digest} */
+const digest = (data) => hex(sha256(encoder.encode(canonical(data))));
+
+/** Returns the form of RFC 8785, which takes its numbers, escapes and order from JavaScript. @param {unknown} value @returns {string} */
+function canonical(value) {
+	if (Array.isArray(value)) return `[${value.map(canonical).join(",")}]`;
+	if (!isObject(value)) return JSON.stringify(value) ?? "null";
+	const names = Object.keys(value).filter((name) => value[name] !== undefined).sort();
+	return `{${names.map((name) => `${JSON.stringify(name)}:${canonical(value[name])}`).join(",")}}`;
+}
+
+/** @type {number[]} */
+const primes = [];
+for (let n = 2; primes.length < 64; n++) if (primes.every((prime) => n % prime !== 0)) primes.push(n);
+/** Returns the first 32 bits of a number's fraction. @param {number} root */
+const fraction = (root) => Math.floor((root % 1) * 2 ** 32);
+const initialHash = primes.slice(0, 8).map(Math.sqrt).map(fraction);
+const roundConstants = primes.map(Math.cbrt).map(fraction);
+/** @param {number} word @param {number} bits */
+const rotate = (word, bits) => (word >>> bits) | (word << (32 - bits));
+
+/** FIPS 180-4, since pages on plain HTTP have no crypto.subtle. The arrays keep each sum modulo 2^32. @param {Uint8Array} message */
+function sha256(message) {
+	const padded = new Uint8Array(Math.ceil((message.length + 9) / 64) * 64);
+	const words = new DataView(padded.buffer);
+	padded.set(message);
+	padded[message.length] = 0x80;
+	words.setBigUint64(padded.length - 8, BigInt(message.length * 8));
+	const hash = Uint32Array.from(initialHash);
+	const w = new Uint32Array(64);
+	for (let block = 0; block < padded.length; block += 64) {
+		for (let t = 0; t < 16; t++) w[t] = words.getUint32(block + 4 * t);
+		for (let t = 16; t < 64; t++) {
+			const [x, y] = [w[t - 15], w[t - 2]];
+			w[t] = w[t - 16] + (rotate(x, 7) ^ rotate(x, 18) ^ (x >>> 3)) + w[t - 7] + (rotate(y, 17) ^ rotate(y, 19) ^ (y >>> 10));
+		}
+		const state = hash.slice();
+		for (let t = 0; t < 64; t++) {
+			const [a, b, c, , e, f, g, h] = state;
+			const t1 = h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + ((e & f) ^ (~e & g)) + roundConstants[t] + w[t];
+			const t2 = (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + ((a & b) ^ (a & c) ^ (b & c));
+			state.copyWithin(1, 0, 7);
+			state[4] += t1;
+			state[0] = t1 + t2;
+		}
+		for (let i = 0; i < 8; i++) hash[i] += state[i];
+	}
+	return hash;
+}
+
+// ---- values.mjs
+// Checks and conversions of plain values.
+
+/** @typedef {Record<string, any>} Json An object that has not been checked. */
+
+const MiB = 1 << 20;
+
+/** @param {unknown} value @returns {value is string} */
+const isName = (value) => typeof value === "string" && value !== "";
+/** Reports whether a value is a name that UTF-8 can hold. @param {unknown} value @returns {value is string} */
+const isText = (value) => isName(value) && !/\p{Cs}/u.test(value);
+/** @param {string} text */
+const bytesOf = (text) => encoder.encode(text).length;
+/** @param {unknown} value @returns {value is string} */
+const isID = (value) => isText(value) && bytesOf(value) <= 1024;
+/** @param {unknown} value */
+const isPositive = (value) => typeof value === "number" && value > 0;
+
+// Pages on plain HTTP have no crypto.randomUUID.
+const newID = () => hex(crypto.getRandomValues(new Uint32Array(4)));
+
+/** Returns the object that a JSON text holds, if it holds one. @param {string} text @returns {Json | undefined} */
+function parse(text) {
+	try {
+		const value = JSON.parse(text);
+		return isObject(value) ? value : undefined;
+	} catch {
+		return undefined;
+	}
+}
+
+/** @param {object} value */
+function stringify(value) {
+	try {
+		return JSON.stringify(value);
+	} catch (error) {
+		throw new SluiceError("usage", `the value is not JSON: ${describe(error)}`);
+	}
+}
+
+// ---- failures.mjs
+// The ways in which an attempt fails, and the waits that a server asks for (R2757).
+
+/** A response other than a success. Retry decides whether it is final. */
+class HTTPError extends Error {
+	/** @param {Response} response @param {string} body */
+	constructor({ status, headers }, body) {
+		super();
+		const json = parse(body);
+		this.status = status;
+		this.code = isName(json?.error) ? json.error : "";
+		this.isRelays = isRelays(status, headers, json);
+		this.wait = retryAfter(headers);
+		const target = headers.get("Location")?.split("?")[0] ?? "an address that the browser hides";
+		if (status < 400) this.message = `it redirects to ${target}, and no request follows that: use the relay's own address`;
+		else this.message = `the server answers ${status}: ${String(json?.detail ?? body).trim().slice(0, 500)}`;
+	}
+
+	/** Reports whether the relay itself takes the token for nobody's. With 403, it knows the user, who lacks a right. */
+	refusesToken() {
+		return this.status === 401 && this.isRelays;
+	}
+}
+
+/** Reports whether a refusal has the relay's own form. @param {number} status @param {Headers} headers @param {Json | undefined} json its body */
+function isRelays(status, headers, json) {
+	if ((status === 401 || status === 403) && isName(json?.error) && isName(json.detail)) return true;
+	const allowsPages = isBrowser || headers.get("Access-Control-Allow-Origin") === "*"; // a page cannot read that header
+	return [400, 403, 426].includes(status) && headers.get("Content-Type") === "text/plain; charset=utf-8" && allowsPages;
+}
+
+/** Returns the milliseconds that Retry-After asks for, plus a random part, or 0 (R3343). @param {Headers} headers */
+function retryAfter(headers) {
+	const value = headers.get("Retry-After") ?? "";
+	const ms = /^\d+$/.test(value) ? Number(value) * 1000 : Date.parse(value) - Date.now();
+	return boundedWait(ms) * (1 + Math.random() / 2);
+}
+
+/** @param {unknown} ms as a server has named it */
+const boundedWait = (ms) => Math.min(Math.max(Number(ms) || 0, 0), 30_000);
+/** Returns how long a connection may be silent, or 0 unless the relay has confirmed a heartbeat (R3340). @param {unknown} heartbeat */
+const patienceFor = (heartbeat) => 2.5 * boundedWait(heartbeat);
+
+/** Returns the milliseconds that a message may take while its progress cannot be seen: 64 kbit/s. @param {number} bytes */
+const slowestTime = (bytes) => bytes / 8;
+
+/** The code of a Denial, if a client with keepToken gets no token that the relay takes (R4612). */
+const signedOut = "signed-out";
+
+/** A token is refused or unusable. That is final only for a fixed one. */
+class Denial extends Error {
+	/** @param {string} message */
+	constructor(message, code = "") {
+		super(message);
+		this.code = code;
+	}
+}
+
+/** An open socket has ended, or a stream has not opened. */
+class Disconnect extends Error {
+	closeCode = 0;
+	/** The client has given up waiting for a pong. */
+	lacksPong = false;
+	/** The client has given up a socket that had worked. A long message may have been under way. */
+	wasSilent = false;
+
+	/** @param {string} message @param {number} wait how long the server has asked the client to stay away */
+	constructor(message, wait = 0) {
+		super(message);
+		this.wait = wait;
+	}
+}
+
+/** Reports whether an error frame refuses what would pass later. Older relays say so only in words (R2420). @param {Json} frame */
+function isTemporary({ temporary, code, detail }) {
+	if (typeof temporary === "boolean") return temporary;
+	return code === "unavailable" || (code === "limit-exceeded" && /per second|are waiting/.test(detail));
+}
 
 // ---- time.mjs
 // Timers, time limits and cancellation.
@@ -146,107 +365,6 @@ async function withChild(parent, work) {
 	}
 }
 
-// ---- digest.mjs
-// The digest of a question. The board loads this module by itself, so it imports nothing.
-
-const encoder = new TextEncoder();
-
-/** @param {unknown} value @returns {value is Json} */
-const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
-
-/** @param {Uint32Array} words */
-const hex = (words) => Array.from(words, (word) => word.toString(16).padStart(8, "0")).join("");
-
-/** Returns the SHA-256 of the canonical form (R1730). @type {typeof api.digest} */
-const digest = (data) => hex(sha256(encoder.encode(canonical(data))));
-
-/** Returns the form of RFC 8785, which takes its numbers, escapes and order from JavaScript. @param {unknown} value @returns {string} */
-function canonical(value) {
-	if (Array.isArray(value)) return `[${value.map(canonical).join(",")}]`;
-	if (!isObject(value)) return JSON.stringify(value) ?? "null";
-	const names = Object.keys(value).filter((name) => value[name] !== undefined).sort();
-	return `{${names.map((name) => `${JSON.stringify(name)}:${canonical(value[name])}`).join(",")}}`;
-}
-
-/** @type {number[]} */
-const primes = [];
-for (let n = 2; primes.length < 64; n++) if (primes.every((prime) => n % prime !== 0)) primes.push(n);
-/** Returns the first 32 bits of a number's fraction. @param {number} root */
-const fraction = (root) => Math.floor((root % 1) * 2 ** 32);
-const initialHash = primes.slice(0, 8).map(Math.sqrt).map(fraction);
-const roundConstants = primes.map(Math.cbrt).map(fraction);
-/** @param {number} word @param {number} bits */
-const rotate = (word, bits) => (word >>> bits) | (word << (32 - bits));
-
-/** FIPS 180-4, since pages on plain HTTP have no crypto.subtle. The arrays keep each sum modulo 2^32. @param {Uint8Array} message */
-function sha256(message) {
-	const padded = new Uint8Array(Math.ceil((message.length + 9) / 64) * 64);
-	const words = new DataView(padded.buffer);
-	padded.set(message);
-	padded[message.length] = 0x80;
-	words.setBigUint64(padded.length - 8, BigInt(message.length * 8));
-	const hash = Uint32Array.from(initialHash);
-	const w = new Uint32Array(64);
-	for (let block = 0; block < padded.length; block += 64) {
-		for (let t = 0; t < 16; t++) w[t] = words.getUint32(block + 4 * t);
-		for (let t = 16; t < 64; t++) {
-			const [x, y] = [w[t - 15], w[t - 2]];
-			w[t] = w[t - 16] + (rotate(x, 7) ^ rotate(x, 18) ^ (x >>> 3)) + w[t - 7] + (rotate(y, 17) ^ rotate(y, 19) ^ (y >>> 10));
-		}
-		const state = hash.slice();
-		for (let t = 0; t < 64; t++) {
-			const [a, b, c, , e, f, g, h] = state;
-			const t1 = h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + ((e & f) ^ (~e & g)) + roundConstants[t] + w[t];
-			const t2 = (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + ((a & b) ^ (a & c) ^ (b & c));
-			state.copyWithin(1, 0, 7);
-			state[4] += t1;
-			state[0] = t1 + t2;
-		}
-		for (let i = 0; i < 8; i++) hash[i] += state[i];
-	}
-	return hash;
-}
-
-// ---- values.mjs
-// Checks and conversions of plain values.
-
-/** @typedef {Record<string, any>} Json An object that has not been checked. */
-
-const MiB = 1 << 20;
-
-/** @param {unknown} value @returns {value is string} */
-const isName = (value) => typeof value === "string" && value !== "";
-/** Reports whether a value is a name that UTF-8 can hold. @param {unknown} value @returns {value is string} */
-const isText = (value) => isName(value) && !/\p{Cs}/u.test(value);
-/** @param {string} text */
-const bytesOf = (text) => encoder.encode(text).length;
-/** @param {unknown} value @returns {value is string} */
-const isID = (value) => isText(value) && bytesOf(value) <= 1024;
-/** @param {unknown} value */
-const isPositive = (value) => typeof value === "number" && value > 0;
-
-// Pages on plain HTTP have no crypto.randomUUID.
-const newID = () => hex(crypto.getRandomValues(new Uint32Array(4)));
-
-/** Returns the object that a JSON text holds, if it holds one. @param {string} text @returns {Json | undefined} */
-function parse(text) {
-	try {
-		const value = JSON.parse(text);
-		return isObject(value) ? value : undefined;
-	} catch {
-		return undefined;
-	}
-}
-
-/** @param {object} value */
-function stringify(value) {
-	try {
-		return JSON.stringify(value);
-	} catch (error) {
-		throw new SluiceError("usage", `the value is not JSON: ${describe(error)}`);
-	}
-}
-
 // ---- dial.mjs
 // Opening a WebSocket in the way that the host allows.
 
@@ -293,22 +411,74 @@ class DataMeter {
 }
 
 /**
- * Opens a WebSocket. After hangUp, it cannot keep the process alive (R3344). Only Node tells how many bytes of messages have arrived.
- * @param {Relay} relay @param {string} token @param {Json} route @returns {{socket: WebSocket, hangUp: () => void, received?: () => number}}
+ * @typedef {object} Link A WebSocket, and what differs between hosts.
+ * @property {WebSocket} socket
+ * @property {boolean} [isOpen] it fires no "open"
+ * @property {() => void} hangUp
+ * @property {() => number} [received] how many bytes of messages have arrived; only Node tells
  */
-function dial(relay, token, route) {
-	demand(typeof WebSocket === "function", "this JavaScript runtime has no WebSocket: use Node 22.3 or later, or Bun");
-	const url = `${relay.url.replace("http", "ws")}/socket`;
-	if (!runtime) {
-		const socket = new WebSocket(token ? `${url}?access_token=${encodeURIComponent(token)}` : url); // a browser cannot set a header
-		return { socket, hangUp: () => socket.close(1000) };
-	}
 
+/**
+ * Opens a WebSocket. Only a browser, which cannot set a header, puts the token into the address (R2752).
+ * @param {Relay} relay @param {string} token @param {Json} route @param {AbortSignal} signal @returns {Link | Promise<Link>}
+ */
+function dial(relay, token, route, signal) {
+	/** @type {Record<string, string>} */
+	const headers = token ? { Authorization: `Bearer ${token}` } : {};
+	if (upgradesByFetch) return dialByFetch(`${relay.url}/socket`, headers, signal);
+	demand(typeof WebSocket === "function", "this JavaScript runtime has no WebSocket: use Node 22.3 or later, Bun or Deno");
+	const url = `${relay.url.replace("http", "ws")}/socket`;
+	if (runtime) return dialInProcess(runtime, url, headers, route);
+	if (!token) return plainLink(new WebSocket(url));
+	if (isBrowser) return plainLink(new WebSocket(`${url}?access_token=${encodeURIComponent(token)}`));
+	return plainLink(socketWith(url, { headers }));
+}
+
+/** @param {WebSocket} socket @returns {Link} */
+const plainLink = (socket) => ({ socket, hangUp: () => socket.close(1000) });
+
+/** @param {string} url @param {Json} options */
+function socketWith(url, options) {
+	try {
+		return new WebSocket(url, /** @type {any} */ (options));
+	} catch (error) {
+		// A standard WebSocket takes the options for the name of a subprotocol, which is invalid.
+		const isStandard = /** @type {Error} */ (error).name === "SyntaxError";
+		demand(!isStandard, "this JavaScript runtime's WebSocket cannot send the token in a header: use Node 22.3 or later, Bun, or Deno 2.5 or later");
+		throw error;
+	}
+}
+
+/** @param {string} url @param {Record<string, string>} headers @param {AbortSignal} signal @returns {Promise<Link>} */
+async function dialByFetch(url, headers, signal) {
+	const request = new AbortController(); // also ends the socket
+	try {
+		const options = { headers: { ...headers, Upgrade: "websocket" }, signal: request.signal };
+		const response = await within(fetch(url, { ...options, redirect: "manual" }), 10_000, signal, "the WebSocket handshake");
+		const socket = /** @type {any} */ (response).webSocket;
+		if (!socket && response.ok) throw new Error("the WebSocket handshake has failed");
+		if (!socket) throw new HTTPError(response, await within(response.text(), 10_000, signal, "the request"));
+		socket.accept();
+		const hangUp = () => {
+			socket.close(1000);
+			later(1000, () => request.abort());
+		};
+		return { socket, isOpen: true, hangUp };
+	} catch (error) {
+		request.abort();
+		throw error;
+	}
+}
+
+/**
+ * After hangUp, this socket cannot keep the process alive (R3344).
+ * @param {NodeJS.Process} node @param {string} url @param {Record<string, string>} headers @param {Json} route @returns {Link}
+ */
+function dialInProcess(node, url, headers, route) {
 	// A WebSocket waits for ever for the answer to its close. Bun's has terminate. Node shows the
 	// TCP connection only on a diagnostics channel, where a header tells ours from the others.
 	const id = newID();
-	const headers = { "X-Request-Id": id, ...(token && { Authorization: `Bearer ${token}` }) };
-	const socket = new WebSocket(url, /** @type {any} */ ({ headers, ...route }));
+	const socket = socketWith(url, { headers: { "X-Request-Id": id, ...headers }, ...route });
 	/** @type {import("node:net").Socket | undefined} */
 	let tcp;
 	const terminate = () => (tcp ? tcp.destroy?.() : /** @type {any} */ (socket).terminate?.());
@@ -317,7 +487,7 @@ function dial(relay, token, route) {
 		const isShared = request.socket?.alpnProtocol === "h2";
 		if (String(request.headers).includes(id) && !isShared) tcp = request.socket;
 	};
-	const requests = runtime.getBuiltinModule("node:diagnostics_channel").channel("undici:client:sendHeaders");
+	const requests = node.getBuiltinModule("node:diagnostics_channel").channel("undici:client:sendHeaders");
 	if (!("terminate" in socket)) requests.subscribe(identify);
 	// The handshake's response has been read by the time of "open", and no frame has. The meter runs before the message's handler.
 	const meter = new DataMeter();
@@ -328,85 +498,6 @@ function dial(relay, token, route) {
 		later(1000, terminate).unref?.();
 	};
 	return { socket, hangUp, received: () => meter.bytes };
-}
-
-// ---- failures.mjs
-// The ways in which an attempt fails, and the waits that a server asks for (R2757).
-
-/** A response other than a success. Retry decides whether it is final. */
-class HTTPError extends Error {
-	/** @param {Response} response @param {string} body */
-	constructor({ status, headers }, body) {
-		super();
-		const json = parse(body);
-		this.status = status;
-		this.code = isName(json?.error) ? json.error : "";
-		this.isRelays = isRelays(status, headers, json);
-		this.wait = retryAfter(headers);
-		const target = headers.get("Location")?.split("?")[0] ?? "an address that the browser hides";
-		if (status < 400) this.message = `it redirects to ${target}, and no request follows that: use the relay's own address`;
-		else this.message = `the server answers ${status}: ${String(json?.detail ?? body).trim().slice(0, 500)}`;
-	}
-
-	/** Reports whether the relay itself takes the token for nobody's. With 403, it knows the user, who lacks a right. */
-	refusesToken() {
-		return this.status === 401 && this.isRelays;
-	}
-}
-
-/** Reports whether a refusal has the relay's own form. @param {number} status @param {Headers} headers @param {Json | undefined} json its body */
-function isRelays(status, headers, json) {
-	if ((status === 401 || status === 403) && isName(json?.error) && isName(json.detail)) return true;
-	const allowsPages = !runtime || headers.get("Access-Control-Allow-Origin") === "*"; // a page cannot read that header
-	return [400, 403, 426].includes(status) && headers.get("Content-Type") === "text/plain; charset=utf-8" && allowsPages;
-}
-
-/** Returns the milliseconds that Retry-After asks for, plus a random part, or 0 (R3343). @param {Headers} headers */
-function retryAfter(headers) {
-	const value = headers.get("Retry-After") ?? "";
-	const ms = /^\d+$/.test(value) ? Number(value) * 1000 : Date.parse(value) - Date.now();
-	return boundedWait(ms) * (1 + Math.random() / 2);
-}
-
-/** @param {unknown} ms as a server has named it */
-const boundedWait = (ms) => Math.min(Math.max(Number(ms) || 0, 0), 30_000);
-/** Returns how long a connection may be silent, or 0 unless the relay has confirmed a heartbeat (R3340). @param {unknown} heartbeat */
-const patienceFor = (heartbeat) => 2.5 * boundedWait(heartbeat);
-
-/** Returns the milliseconds that a message may take while its progress cannot be seen: 64 kbit/s. @param {number} bytes */
-const slowestTime = (bytes) => bytes / 8;
-
-/** The code of a Denial, if a client with keepToken gets no token that the relay takes (R4612). */
-const signedOut = "signed-out";
-
-/** A token is refused or unusable. That is final only for a fixed one. */
-class Denial extends Error {
-	/** @param {string} message */
-	constructor(message, code = "") {
-		super(message);
-		this.code = code;
-	}
-}
-
-/** An open socket has ended, or a stream has not opened. */
-class Disconnect extends Error {
-	closeCode = 0;
-	/** The client has given up waiting for a pong. */
-	lacksPong = false;
-	/** The client has given up a socket that had worked. A long message may have been under way. */
-	wasSilent = false;
-
-	/** @param {string} message @param {number} wait how long the server has asked the client to stay away */
-	constructor(message, wait = 0) {
-		super(message);
-		this.wait = wait;
-	}
-}
-
-/** Reports whether an error frame refuses what would pass later. Older relays say so only in words (R2420). @param {Json} frame */
-function isTemporary({ temporary, code, detail }) {
-	if (typeof temporary === "boolean") return temporary;
-	return code === "unavailable" || (code === "limit-exceeded" && /per second|are waiting/.test(detail));
 }
 
 // ---- connection.mjs
@@ -439,10 +530,10 @@ class Connection {
 		const route = await relay.route("socket", signal);
 		const token = await relay.token(use, signal);
 		signal.throwIfAborted();
-		return new Connection(relay, token, right, dial(relay, token, route), stretch);
+		return new Connection(relay, token, right, await dial(relay, token, route, signal), stretch);
 	}
 
-	/** @param {Relay} relay @param {string} token @param {string} right @param {ReturnType<typeof dial>} link @param {number} stretch */
+	/** @param {Relay} relay @param {string} token @param {string} right @param {Link} link @param {number} stretch */
 	constructor(relay, token, right, link, stretch) {
 		this.relay = relay;
 		this.token = token;
@@ -481,6 +572,7 @@ class Connection {
 			this.#disconnect.closeCode = code;
 			this.#end.resolve();
 		};
+		if (this.link.isOpen) this.#greet(capabilities);
 		const forgetAbort = onAbort(signal, () => this.#end.reject(signal.reason));
 		const forgetWake = onWake(() => this.#check());
 		const meter = setInterval(() => this.#noteBytes(), 500);
@@ -501,7 +593,9 @@ class Connection {
 
 	/** @param {string} text */
 	send(text) {
-		this.link.socket.send(text);
+		const { socket } = this.link;
+		if (socket.readyState > 1) return; // it is closing, and workerd would throw
+		socket.send(text);
 	}
 
 	/** @param {"caller" | "check"} waiter */
@@ -1271,7 +1365,8 @@ function loginOf(text, url) {
 
 /** @param {string} path */
 function readFile(path) {
-	const fs = /** @type {NodeJS.Process} */ (runtime).getBuiltinModule("node:fs");
+	demand(runtime, `cannot read ${path}: this JavaScript runtime has no files`);
+	const fs = runtime.getBuiltinModule("node:fs");
 	try {
 		demand(fs.statSync(path).size <= MiB, "it is over 1 MiB");
 		return fs.readFileSync(path, "utf8");
@@ -1299,12 +1394,14 @@ function tokenFile(path) {
 /** Returns the login that "sluice login" or "sluice up" has saved. @param {string} url empty for the default */
 function savedLogin(url) {
 	if (!runtime) return undefined;
-	const { env, platform } = runtime;
+	const { existsSync } = runtime.getBuiltinModule("node:fs");
 	const { isAbsolute, join } = runtime.getBuiltinModule("node:path");
-	const usual = platform === "win32" ? env.LOCALAPPDATA : env.HOME && join(env.HOME, ".local", "state");
-	const state = isAbsolute(env.XDG_STATE_HOME ?? "") ? env.XDG_STATE_HOME : usual;
+	const home = variable("HOME");
+	const usual = runtime.platform === "win32" ? variable("LOCALAPPDATA") : home && join(home, ".local", "state");
+	const chosen = variable("XDG_STATE_HOME") ?? "";
+	const state = isAbsolute(chosen) ? chosen : usual;
 	const path = state && join(state, "sluice", "logins.json");
-	if (!path || !runtime.getBuiltinModule("node:fs").existsSync(path)) return undefined;
+	if (!path || !ifAble(() => existsSync(path))) return undefined;
 	const file = parse(readFile(path));
 	const logins = file?.logins;
 	demand(file?.version === 1 && Array.isArray(logins), `${path} is not a file of logins of version 1`);
@@ -2661,10 +2758,10 @@ const isLocal = (host) => /^((.+\.)?localhost\.?|127(\.\d+){3}|0\.0\.0\.0|::1?|:
  */
 function proxyFor(relay) {
 	if (!runtime) return undefined;
-	const { env } = runtime;
+	const setting = (/** @type {string} */ name) => variable(name) || variable(name.toUpperCase()) || "";
 	const { host, port } = endpointOf(relay);
-	if (isLocal(host) || isExempt(env.no_proxy || env.NO_PROXY || "", host, port)) return false;
-	const given = relay.protocol === "https:" ? env.https_proxy || env.HTTPS_PROXY : env.http_proxy || env.HTTP_PROXY;
+	if (isLocal(host) || isExempt(setting("no_proxy"), host, port)) return false;
+	const given = setting(relay.protocol === "https:" ? "https_proxy" : "http_proxy");
 	if (!given) return undefined;
 	// Unescaped, these characters would turn a part of the password into the host, or spoil the login.
 	const unescaped = /[/\\?#]|%(?![\da-f]{2})/gi;
@@ -2951,6 +3048,7 @@ class Keeper {
 function defaultAddress() {
 	// A bundler would take a URL that is built on the module's own for a file to include.
 	const [directory] = /^https?:[^?#]*\//.exec(import.meta.url) ?? [];
+	demand(directory || variable("SLUICE_URL") !== null, "this JavaScript runtime forbids reading SLUICE_URL: allow that, or pass url");
 	return directory ?? "127.0.0.1:8787";
 }
 
@@ -2961,7 +3059,7 @@ class Relay {
 	#login;
 	#keeper;
 	hasAnswered = false;
-	host = runtime?.getBuiltinModule("node:os").hostname() ?? "browser";
+	host = hostName();
 
 	/** @param {api.Options} options */
 	constructor({ url, token, keepToken = false, agent = "client", timeout = 30_000, heartbeat = 5000, onProblem = (error) => console.warn(`sluice: ${error.message}`) }) {
@@ -2969,16 +3067,16 @@ class Relay {
 		demand(isName(agent), "agent must be a name");
 		demand(isPositive(timeout), "timeout must be a positive number of milliseconds");
 		demand(isPositive(heartbeat), "heartbeat must be a positive number of milliseconds");
-		const env = runtime?.env ?? {};
-		const given = url || env.SLUICE_URL;
+		const given = url || variable("SLUICE_URL");
 		const address = given ? normalAddress(given) : "";
-		this.#source = token || env.AEP_TOKEN?.trim();
+		this.#source = token || variable("AEP_TOKEN")?.trim();
+		const path = !this.#source && variable("AEP_TOKEN_FILE");
 		if (this.#source) {
 			this.#login = loginOf(typeof this.#source === "function" ? "" : this.#source, address);
-		} else if (env.AEP_TOKEN_FILE) {
-			this.#source = tokenFile(env.AEP_TOKEN_FILE);
+		} else if (path) {
+			this.#source = tokenFile(path);
 			const first = this.#source();
-			demand(first || address, `${env.AEP_TOKEN_FILE} holds no token`); // an invitation would choose the address
+			demand(first || address, `${path} holds no token`); // an invitation would choose the address
 			this.#login = loginOf(first, address);
 		} else {
 			this.#login = savedLogin(address) ?? loginOf("", address);
@@ -3030,7 +3128,7 @@ class Relay {
 	async get(path, token, signal, accept = "application/json") {
 		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
 		/** @param {Json} route */
-		const request = (route, ms = 10_000) => within(fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store", ...route }), ms, signal, "the request");
+		const request = (route, ms = 10_000) => within(fetch(this.url + path, { headers, signal, redirect: "manual", ...uncached(), ...route }), ms, signal, "the request");
 		// If the proxy has failed its probe, a fetch that the program has replaced may still know a way.
 		const lastResort = (/** @type {unknown} */ proxysError) => request(directRoute, firstPatience).catch(() => Promise.reject(proxysError));
 		const response = await this.route("fetch", signal).then(request, lastResort);

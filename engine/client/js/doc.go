@@ -2,8 +2,8 @@
 // pages. The relay serves it as /client.mjs.
 //
 // The client is client.mjs: one ES module without dependencies, for Node 22,
-// Bun and browsers. client.d.mts declares and documents its API. "make dist"
-// packs both for npm.
+// Bun, Deno, workerd and browsers. client.d.mts declares and documents its API.
+// "make dist" packs both for npm.
 //
 // Do not edit client.mjs: "make client-js" generates it from the modules in src,
 // of which index.mjs is the first to read. It is committed, so that a build needs

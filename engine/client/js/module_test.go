@@ -45,6 +45,12 @@ func TestAFollowDoesNotKeepLongIDs(t *testing.T) {
 	runNode(t, "--expose-gc", "testdata/longids.mjs")
 }
 
+// Covers R4600, R4601, R4602.
+func TestTheClientUsesWhatItsHostCanDo(t *testing.T) {
+	runNode(t, "testdata/hosts.mjs")
+}
+
+// Covers R4602.
 func TestARuntimeWithoutWebSocketIsNamed(t *testing.T) {
 	runNode(t, "testdata/nosocket.mjs")
 }

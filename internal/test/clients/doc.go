@@ -38,6 +38,9 @@
 // link is slow or far, and a proxy. The tests of proxies need names that are not loopback's,
 // so they run in a network of their own. routeTable has each client's route.
 //
+// The slow tests in hosts_test.go run the packed JavaScript client on other hosts, without
+// a driver: the oldest and newest Node, Deno and workerd.
+//
 // Thread rule: a test's team and drivers belong to its goroutine.
 //
 // Specification: docs/protocols/clients.md.

@@ -5,6 +5,7 @@ import { boundedWait, Denial, Disconnect, patienceFor, slowestTime } from "./fai
 import { Deadline, deferred, onAbort, onWake } from "./time.mjs";
 import { MiB, parse } from "./values.mjs";
 
+/** @import { Link } from "./dial.mjs" */
 /** @import { TokenUse } from "./login.mjs" */
 /** @import { Relay } from "./relay.mjs" */
 /** @import { Json } from "./values.mjs" */
@@ -36,10 +37,10 @@ export class Connection {
 		const route = await relay.route("socket", signal);
 		const token = await relay.token(use, signal);
 		signal.throwIfAborted();
-		return new Connection(relay, token, right, dial(relay, token, route), stretch);
+		return new Connection(relay, token, right, await dial(relay, token, route, signal), stretch);
 	}
 
-	/** @param {Relay} relay @param {string} token @param {string} right @param {ReturnType<typeof dial>} link @param {number} stretch */
+	/** @param {Relay} relay @param {string} token @param {string} right @param {Link} link @param {number} stretch */
 	constructor(relay, token, right, link, stretch) {
 		this.relay = relay;
 		this.token = token;
@@ -78,6 +79,7 @@ export class Connection {
 			this.#disconnect.closeCode = code;
 			this.#end.resolve();
 		};
+		if (this.link.isOpen) this.#greet(capabilities);
 		const forgetAbort = onAbort(signal, () => this.#end.reject(signal.reason));
 		const forgetWake = onWake(() => this.#check());
 		const meter = setInterval(() => this.#noteBytes(), 500);
@@ -98,7 +100,9 @@ export class Connection {
 
 	/** @param {string} text */
 	send(text) {
-		this.link.socket.send(text);
+		const { socket } = this.link;
+		if (socket.readyState > 1) return; // it is closing, and workerd would throw
+		socket.send(text);
 	}
 
 	/** @param {"caller" | "check"} waiter */

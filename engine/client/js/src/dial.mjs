@@ -1,8 +1,9 @@
 // Opening a WebSocket in the way that the host allows.
 
 import { demand } from "./errors.mjs";
-import { runtime } from "./host.mjs";
-import { later } from "./time.mjs";
+import { HTTPError } from "./failures.mjs";
+import { isBrowser, runtime, upgradesByFetch } from "./host.mjs";
+import { later, within } from "./time.mjs";
 import { newID } from "./values.mjs";
 
 /** @import { Relay } from "./relay.mjs" */
@@ -51,22 +52,74 @@ class DataMeter {
 }
 
 /**
- * Opens a WebSocket. After hangUp, it cannot keep the process alive (R3344). Only Node tells how many bytes of messages have arrived.
- * @param {Relay} relay @param {string} token @param {Json} route @returns {{socket: WebSocket, hangUp: () => void, received?: () => number}}
+ * @typedef {object} Link A WebSocket, and what differs between hosts.
+ * @property {WebSocket} socket
+ * @property {boolean} [isOpen] it fires no "open"
+ * @property {() => void} hangUp
+ * @property {() => number} [received] how many bytes of messages have arrived; only Node tells
  */
-export function dial(relay, token, route) {
-	demand(typeof WebSocket === "function", "this JavaScript runtime has no WebSocket: use Node 22.3 or later, or Bun");
-	const url = `${relay.url.replace("http", "ws")}/socket`;
-	if (!runtime) {
-		const socket = new WebSocket(token ? `${url}?access_token=${encodeURIComponent(token)}` : url); // a browser cannot set a header
-		return { socket, hangUp: () => socket.close(1000) };
-	}
 
+/**
+ * Opens a WebSocket. Only a browser, which cannot set a header, puts the token into the address (R2752).
+ * @param {Relay} relay @param {string} token @param {Json} route @param {AbortSignal} signal @returns {Link | Promise<Link>}
+ */
+export function dial(relay, token, route, signal) {
+	/** @type {Record<string, string>} */
+	const headers = token ? { Authorization: `Bearer ${token}` } : {};
+	if (upgradesByFetch) return dialByFetch(`${relay.url}/socket`, headers, signal);
+	demand(typeof WebSocket === "function", "this JavaScript runtime has no WebSocket: use Node 22.3 or later, Bun or Deno");
+	const url = `${relay.url.replace("http", "ws")}/socket`;
+	if (runtime) return dialInProcess(runtime, url, headers, route);
+	if (!token) return plainLink(new WebSocket(url));
+	if (isBrowser) return plainLink(new WebSocket(`${url}?access_token=${encodeURIComponent(token)}`));
+	return plainLink(socketWith(url, { headers }));
+}
+
+/** @param {WebSocket} socket @returns {Link} */
+const plainLink = (socket) => ({ socket, hangUp: () => socket.close(1000) });
+
+/** @param {string} url @param {Json} options */
+function socketWith(url, options) {
+	try {
+		return new WebSocket(url, /** @type {any} */ (options));
+	} catch (error) {
+		// A standard WebSocket takes the options for the name of a subprotocol, which is invalid.
+		const isStandard = /** @type {Error} */ (error).name === "SyntaxError";
+		demand(!isStandard, "this JavaScript runtime's WebSocket cannot send the token in a header: use Node 22.3 or later, Bun, or Deno 2.5 or later");
+		throw error;
+	}
+}
+
+/** @param {string} url @param {Record<string, string>} headers @param {AbortSignal} signal @returns {Promise<Link>} */
+async function dialByFetch(url, headers, signal) {
+	const request = new AbortController(); // also ends the socket
+	try {
+		const options = { headers: { ...headers, Upgrade: "websocket" }, signal: request.signal };
+		const response = await within(fetch(url, { ...options, redirect: "manual" }), 10_000, signal, "the WebSocket handshake");
+		const socket = /** @type {any} */ (response).webSocket;
+		if (!socket && response.ok) throw new Error("the WebSocket handshake has failed");
+		if (!socket) throw new HTTPError(response, await within(response.text(), 10_000, signal, "the request"));
+		socket.accept();
+		const hangUp = () => {
+			socket.close(1000);
+			later(1000, () => request.abort());
+		};
+		return { socket, isOpen: true, hangUp };
+	} catch (error) {
+		request.abort();
+		throw error;
+	}
+}
+
+/**
+ * After hangUp, this socket cannot keep the process alive (R3344).
+ * @param {NodeJS.Process} node @param {string} url @param {Record<string, string>} headers @param {Json} route @returns {Link}
+ */
+function dialInProcess(node, url, headers, route) {
 	// A WebSocket waits for ever for the answer to its close. Bun's has terminate. Node shows the
 	// TCP connection only on a diagnostics channel, where a header tells ours from the others.
 	const id = newID();
-	const headers = { "X-Request-Id": id, ...(token && { Authorization: `Bearer ${token}` }) };
-	const socket = new WebSocket(url, /** @type {any} */ ({ headers, ...route }));
+	const socket = socketWith(url, { headers: { "X-Request-Id": id, ...headers }, ...route });
 	/** @type {import("node:net").Socket | undefined} */
 	let tcp;
 	const terminate = () => (tcp ? tcp.destroy?.() : /** @type {any} */ (socket).terminate?.());
@@ -75,7 +128,7 @@ export function dial(relay, token, route) {
 		const isShared = request.socket?.alpnProtocol === "h2";
 		if (String(request.headers).includes(id) && !isShared) tcp = request.socket;
 	};
-	const requests = runtime.getBuiltinModule("node:diagnostics_channel").channel("undici:client:sendHeaders");
+	const requests = node.getBuiltinModule("node:diagnostics_channel").channel("undici:client:sendHeaders");
 	if (!("terminate" in socket)) requests.subscribe(identify);
 	// The handshake's response has been read by the time of "open", and no frame has. The meter runs before the message's handler.
 	const meter = new DataMeter();

@@ -1,6 +1,6 @@
 // The ways in which an attempt fails, and the waits that a server asks for (R2757).
 
-import { runtime } from "./host.mjs";
+import { isBrowser } from "./host.mjs";
 import { isName, parse } from "./values.mjs";
 
 /** @import { Json } from "./values.mjs" */
@@ -29,7 +29,7 @@ export class HTTPError extends Error {
 /** Reports whether a refusal has the relay's own form. @param {number} status @param {Headers} headers @param {Json | undefined} json its body */
 function isRelays(status, headers, json) {
 	if ((status === 401 || status === 403) && isName(json?.error) && isName(json.detail)) return true;
-	const allowsPages = !runtime || headers.get("Access-Control-Allow-Origin") === "*"; // a page cannot read that header
+	const allowsPages = isBrowser || headers.get("Access-Control-Allow-Origin") === "*"; // a page cannot read that header
 	return [400, 403, 426].includes(status) && headers.get("Content-Type") === "text/plain; charset=utf-8" && allowsPages;
 }
 

@@ -1,4 +1,43 @@
-// What the JavaScript host can do.
+// What the JavaScript host can do (R4600). Many hosts have a part of Node's API, so each part is tried.
 
-// A static import of Node's modules would not load in a browser.
-export const runtime = globalThis.process?.getBuiltinModule === undefined ? undefined : globalThis.process;
+/** Returns undefined where the host lacks or forbids what the action needs. @template T @param {() => T} action */
+export function ifAble(action) {
+	try {
+		return action();
+	} catch {
+		return undefined;
+	}
+}
+
+/**
+ * The process, if it has Node's modules. A static import of them would not load in a browser.
+ * In Next's edge runtime getBuiltinModule throws, and in workerd it may have only some of them.
+ */
+export const runtime = ifAble(() => globalThis.process.getBuiltinModule("node:fs")) ? globalThis.process : undefined;
+
+/** Whether this is a page or one of its workers. Deno 1 has a window too. */
+export const isBrowser = !runtime && !("Deno" in globalThis) && ("window" in globalThis || "importScripts" in globalThis);
+
+/** Whether fetch can open a WebSocket, as in workerd. */
+export const upgradesByFetch = "WebSocketPair" in globalThis;
+
+/** Returns a variable of the environment, or null if the host forbids reading it, as Deno may. @param {string} name */
+export function variable(name) {
+	try {
+		return isBrowser ? undefined : globalThis.process?.env?.[name];
+	} catch {
+		return null;
+	}
+}
+
+export function hostName() {
+	if (isBrowser) return "browser";
+	return ifAble(() => runtime?.getBuiltinModule("node:os").hostname()) ?? "unknown";
+}
+
+/** Returns the option that keeps a request from caches. With an early compatibility date, workerd refuses it. @returns {RequestInit} */
+export function uncached() {
+	const options = /** @type {const} */ ({ cache: "no-store" });
+	const isRefused = upgradesByFetch && !ifAble(() => new Request("http://localhost", options));
+	return isRefused ? {} : options;
+}

@@ -1,7 +1,7 @@
 // Where the relay's address and tokens come from (R2751, R2752).
 
 import { demand, describe, SluiceError } from "./errors.mjs";
-import { runtime } from "./host.mjs";
+import { ifAble, runtime, variable } from "./host.mjs";
 import { isName, MiB, parse } from "./values.mjs";
 
 /** @typedef {"token" | "adapter_token"} TokenUse */
@@ -61,7 +61,8 @@ export function loginOf(text, url) {
 
 /** @param {string} path */
 function readFile(path) {
-	const fs = /** @type {NodeJS.Process} */ (runtime).getBuiltinModule("node:fs");
+	demand(runtime, `cannot read ${path}: this JavaScript runtime has no files`);
+	const fs = runtime.getBuiltinModule("node:fs");
 	try {
 		demand(fs.statSync(path).size <= MiB, "it is over 1 MiB");
 		return fs.readFileSync(path, "utf8");
@@ -89,12 +90,14 @@ export function tokenFile(path) {
 /** Returns the login that "sluice login" or "sluice up" has saved. @param {string} url empty for the default */
 export function savedLogin(url) {
 	if (!runtime) return undefined;
-	const { env, platform } = runtime;
+	const { existsSync } = runtime.getBuiltinModule("node:fs");
 	const { isAbsolute, join } = runtime.getBuiltinModule("node:path");
-	const usual = platform === "win32" ? env.LOCALAPPDATA : env.HOME && join(env.HOME, ".local", "state");
-	const state = isAbsolute(env.XDG_STATE_HOME ?? "") ? env.XDG_STATE_HOME : usual;
+	const home = variable("HOME");
+	const usual = runtime.platform === "win32" ? variable("LOCALAPPDATA") : home && join(home, ".local", "state");
+	const chosen = variable("XDG_STATE_HOME") ?? "";
+	const state = isAbsolute(chosen) ? chosen : usual;
 	const path = state && join(state, "sluice", "logins.json");
-	if (!path || !runtime.getBuiltinModule("node:fs").existsSync(path)) return undefined;
+	if (!path || !ifAble(() => existsSync(path))) return undefined;
 	const file = parse(readFile(path));
 	const logins = file?.logins;
 	demand(file?.version === 1 && Array.isArray(logins), `${path} is not a file of logins of version 1`);

@@ -1,6 +1,6 @@
 // Which proxy the environment names for the relay (R4100 to R4102).
 
-import { runtime } from "./host.mjs";
+import { runtime, variable } from "./host.mjs";
 
 /** Reports whether a list in the form of NO_PROXY names an address. @param {string} list @param {string} host @param {number} port */
 function isExempt(list, host, port) {
@@ -31,10 +31,10 @@ const isLocal = (host) => /^((.+\.)?localhost\.?|127(\.\d+){3}|0\.0\.0\.0|::1?|:
  */
 export function proxyFor(relay) {
 	if (!runtime) return undefined;
-	const { env } = runtime;
+	const setting = (/** @type {string} */ name) => variable(name) || variable(name.toUpperCase()) || "";
 	const { host, port } = endpointOf(relay);
-	if (isLocal(host) || isExempt(env.no_proxy || env.NO_PROXY || "", host, port)) return false;
-	const given = relay.protocol === "https:" ? env.https_proxy || env.HTTPS_PROXY : env.http_proxy || env.HTTP_PROXY;
+	if (isLocal(host) || isExempt(setting("no_proxy"), host, port)) return false;
+	const given = setting(relay.protocol === "https:" ? "https_proxy" : "http_proxy");
 	if (!given) return undefined;
 	// Unescaped, these characters would turn a part of the password into the host, or spoil the login.
 	const unescaped = /[/\\?#]|%(?![\da-f]{2})/gi;

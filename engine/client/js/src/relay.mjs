@@ -3,7 +3,7 @@
 import { Detour, firstPatience } from "./detour.mjs";
 import { demand, describe } from "./errors.mjs";
 import { Denial, HTTPError, signedOut } from "./failures.mjs";
-import { runtime } from "./host.mjs";
+import { hostName, uncached, variable } from "./host.mjs";
 import { Keeper } from "./keeper.mjs";
 import { loginOf, normalAddress, savedLogin, tokenFile } from "./login.mjs";
 import { directRoute, proxyFor } from "./proxy.mjs";
@@ -18,6 +18,7 @@ import { isName, isPositive, MiB } from "./values.mjs";
 function defaultAddress() {
 	// A bundler would take a URL that is built on the module's own for a file to include.
 	const [directory] = /^https?:[^?#]*\//.exec(import.meta.url) ?? [];
+	demand(directory || variable("SLUICE_URL") !== null, "this JavaScript runtime forbids reading SLUICE_URL: allow that, or pass url");
 	return directory ?? "127.0.0.1:8787";
 }
 
@@ -28,7 +29,7 @@ export class Relay {
 	#login;
 	#keeper;
 	hasAnswered = false;
-	host = runtime?.getBuiltinModule("node:os").hostname() ?? "browser";
+	host = hostName();
 
 	/** @param {api.Options} options */
 	constructor({ url, token, keepToken = false, agent = "client", timeout = 30_000, heartbeat = 5000, onProblem = (error) => console.warn(`sluice: ${error.message}`) }) {
@@ -36,16 +37,16 @@ export class Relay {
 		demand(isName(agent), "agent must be a name");
 		demand(isPositive(timeout), "timeout must be a positive number of milliseconds");
 		demand(isPositive(heartbeat), "heartbeat must be a positive number of milliseconds");
-		const env = runtime?.env ?? {};
-		const given = url || env.SLUICE_URL;
+		const given = url || variable("SLUICE_URL");
 		const address = given ? normalAddress(given) : "";
-		this.#source = token || env.AEP_TOKEN?.trim();
+		this.#source = token || variable("AEP_TOKEN")?.trim();
+		const path = !this.#source && variable("AEP_TOKEN_FILE");
 		if (this.#source) {
 			this.#login = loginOf(typeof this.#source === "function" ? "" : this.#source, address);
-		} else if (env.AEP_TOKEN_FILE) {
-			this.#source = tokenFile(env.AEP_TOKEN_FILE);
+		} else if (path) {
+			this.#source = tokenFile(path);
 			const first = this.#source();
-			demand(first || address, `${env.AEP_TOKEN_FILE} holds no token`); // an invitation would choose the address
+			demand(first || address, `${path} holds no token`); // an invitation would choose the address
 			this.#login = loginOf(first, address);
 		} else {
 			this.#login = savedLogin(address) ?? loginOf("", address);
@@ -97,7 +98,7 @@ export class Relay {
 	async get(path, token, signal, accept = "application/json") {
 		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
 		/** @param {Json} route */
-		const request = (route, ms = 10_000) => within(fetch(this.url + path, { headers, signal, redirect: "manual", cache: "no-store", ...route }), ms, signal, "the request");
+		const request = (route, ms = 10_000) => within(fetch(this.url + path, { headers, signal, redirect: "manual", ...uncached(), ...route }), ms, signal, "the request");
 		// If the proxy has failed its probe, a fetch that the program has replaced may still know a way.
 		const lastResort = (/** @type {unknown} */ proxysError) => request(directRoute, firstPatience).catch(() => Promise.reject(proxysError));
 		const response = await this.route("fetch", signal).then(request, lastResort);

@@ -1,0 +1,77 @@
+// Hosts with a part of Node's API, each imitated for a new copy of the client.
+// The slow tests in internal/test/clients run real ones.
+
+import assert from "node:assert/strict";
+import { sent } from "./fakesocket.mjs";
+
+/** @type {[string, any][]} the arguments of each WebSocket */
+const dialed = [];
+
+class RecordingSocket extends WebSocket {
+	/** @param {string} url @param {any} options */
+	constructor(url, options) {
+		super(url);
+		dialed.push([url, options]);
+	}
+}
+
+class StandardSocket extends WebSocket {
+	/** @param {string} url @param {unknown} protocol */
+	constructor(url, protocol) {
+		if (protocol) throw new DOMException("invalid subprotocol", "SyntaxError");
+		super(url);
+	}
+}
+
+const forbid = () => assert.fail("this host forbids that");
+const url = "https://relay.example";
+let copies = 0;
+
+/** @param {object} globals @param {(connect: typeof import("../client.mjs").connect) => unknown} test */
+async function onHost(globals, test) {
+	const usual = { process, WebSocket };
+	Object.assign(globalThis, { WebSocket: RecordingSocket }, globals);
+	const { connect } = await import(`../client.mjs?${copies++}`);
+	await test(connect);
+	for (const name of Object.keys(globals)) Reflect.deleteProperty(globalThis, name);
+	Object.assign(globalThis, usual);
+}
+
+/** Returns the arguments of the WebSocket that has carried an event. @param {import("../client.mjs").Client} sluice */
+async function publish(sluice) {
+	sluice.session("job").emit("session.started");
+	await sluice.close();
+	return dialed.pop();
+}
+
+// Next's edge runtime has variables, and functions that throw.
+await onHost({ process: { env: { SLUICE_URL: url, AEP_TOKEN: "secret" }, getBuiltinModule: forbid } }, async (connect) => {
+	assert.deepEqual(await publish(connect()), ["wss://relay.example/socket", { headers: { Authorization: "Bearer secret" } }]);
+	assert.match(sent.at(-1).source, /^aep:\/\/unknown\//);
+});
+
+await onHost({ process: { env: { AEP_TOKEN_FILE: "/token" } } }, (connect) => {
+	assert.throws(() => connect({ url }), { kind: "usage", message: /has no files/ });
+});
+
+// A page, whose bundler has added a process, and a page's worker.
+for (const name of ["window", "importScripts"]) {
+	await onHost({ process: { env: { AEP_TOKEN: "other" } }, [name]: {} }, async (connect) => {
+		assert.deepEqual(await publish(connect({ url, token: "secret" })), ["wss://relay.example/socket?access_token=secret", undefined]);
+		assert.deepEqual(await publish(connect({ url })), ["wss://relay.example/socket", undefined]);
+		assert.match(sent.at(-1).source, /^aep:\/\/browser\//);
+	});
+}
+
+await onHost({ process: undefined, WebSocket: StandardSocket }, async (connect) => {
+	await assert.rejects(connect({ url, token: "secret" }).session().ask("Deploy?"), { kind: "usage", message: /token in a header/ });
+	await publish(connect({ url }));
+});
+
+// Deno may forbid the variables.
+await onHost({ process: { env: new Proxy({}, { get: forbid }) } }, async (connect) => {
+	assert.throws(() => connect({ token: "secret" }), { kind: "usage", message: /forbids reading SLUICE_URL/ });
+	await publish(connect({ url }));
+});
+
+console.log("passed");
