@@ -5,7 +5,8 @@
 /** The model reads this in the next turn, so it must not claim that nothing has happened. */
 const noResultText = "The call has no result. It may or may not have taken effect.";
 /** It does not say that nothing has happened either, because a tool may act before it asks. */
-const unapprovedText = "The call has no result. Its question was not approved.";
+const unapprovedNote = "Its question was not approved.";
+const unapprovedText = `The call has no result. ${unapprovedNote}`;
 /** Begins the ID of a saved approval whose tool has gone on after an earlier question. The worker that ends the call may be another. */
 const laterPrefix = "later:";
 
@@ -43,7 +44,7 @@ export function endOfCall(part) {
 export class Draft {
 	/** @type {Map<string, Json>} the texts and reasonings that have not ended, by kind and ID */
 	#open = new Map();
-	/** @type {Map<Json, {unanswered: number, hasGoneOn: boolean}>} the calls that have asked, by their parts */
+	/** @type {Map<Json, {waiting: number, hasGoneOn: boolean, wasAnswered: boolean}>} the calls that have asked, by their parts */
 	#asked = new Map();
 
 	/** @param {Json} message an assistant's, which is copied */
@@ -73,17 +74,30 @@ export class Draft {
 		return [...texts, ...this.message.parts.filter(isCall).flatMap((part) => endOfCall(this.#waitingFormOf(part) ?? part))];
 	}
 
-	/** Notes that a call waits for an answer. Call the returned function before its tool goes on. @param {string} toolCallId */
+	/** Notes that a call waits for an answer. Call the returned function before its tool goes on. @param {string} toolCallId @returns {(how: "answered" | "unanswered") => void} */
 	noteQuestion(toolCallId) {
-		const part = this.message.parts.findLast((each) => isCall(each) && each.toolCallId === toolCallId);
+		const part = this.#lastCall(toolCallId);
 		if (!part) return () => {}; // its step was reset
-		const asked = this.#asked.get(part) ?? { unanswered: 0, hasGoneOn: false };
+		const asked = this.#asked.get(part) ?? { waiting: 0, hasGoneOn: false, wasAnswered: false };
 		this.#asked.set(part, asked);
-		asked.unanswered++;
-		return () => {
-			asked.unanswered--;
+		asked.waiting++;
+		return (how) => {
+			asked.waiting--;
 			asked.hasGoneOn = true;
+			asked.wasAnswered ||= how === "answered";
 		};
+	}
+
+	/** Returns a tool's own error, with a note if nobody has answered its question: onError has usually hidden that. @param {Json} chunk a tool-output-error */
+	explain({ toolCallId, errorText }) {
+		const part = this.#lastCall(toolCallId);
+		const asked = part && this.#asked.get(part);
+		return asked && !asked.wasAnswered ? `${errorText} ${unapprovedNote}` : errorText;
+	}
+
+	/** @param {string} toolCallId */
+	#lastCall(toolCallId) {
+		return this.message.parts.findLast((part) => isCall(part) && part.toolCallId === toolCallId);
 	}
 
 	/**
@@ -93,7 +107,7 @@ export class Draft {
 	 */
 	#waitingFormOf(part) {
 		const asked = this.#asked.get(part);
-		if (!asked?.unanswered || endOfCall(part).length === 0) return undefined;
+		if (!asked?.waiting || endOfCall(part).length === 0) return undefined;
 		const id = (asked.hasGoneOn ? laterPrefix : "first:") + part.toolCallId;
 		return { ...part, state: "approval-requested", approval: { id }, output: undefined, preliminary: undefined };
 	}

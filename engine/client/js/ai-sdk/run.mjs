@@ -166,6 +166,7 @@ export class Run {
 		if (chunk.type === "error" || chunk.type === "abort") return;
 		if (chunk.type === "start") chunk.messageId = this.#draft.message.id;
 		if (chunk.type === "finish") this.#finishReason = chunk.finishReason;
+		if (chunk.type === "tool-output-error") chunk.errorText = this.#draft.explain(chunk);
 		this.#draft.add(chunk);
 		if (savedAfter.test(chunk.type) && !chunk.preliminary) await this.checkpoint();
 		if (!this.#isLost()) await this.#encoder.add(chunk);
@@ -248,11 +249,11 @@ export class Run {
 			// A Stop withdraws the question just before it aborts the signal.
 			const isStopped = signal.aborted || error?.kind === "cancelled";
 			if (isStopped || !goOn) throw error;
-			goOn(); // a tool may catch a timeout, and act without an answer
+			goOn("unanswered"); // a tool may catch a timeout, and act without an answer
 			await this.checkpoint();
 			throw error;
 		});
-		goOn?.();
+		goOn?.("answered");
 		// A worker that was frozen or cut off may get an answer before it hears that its run has ended (R4334).
 		signal.throwIfAborted();
 		await this.#saveSoFar();

@@ -26,10 +26,12 @@ async function endUnheard(options) {
 	const app = new App({ url: way.url, ...options });
 	const { opened, open } = gate();
 	app.generate = () => chunks(opened, ...say("Done."));
-	const held = await postAndHold(app);
+	let held = await postAndHold(app);
+	while (held.status !== 200) held = await postAndHold(app); // a loaded machine may miss a short timeout
+	app.problems.length = 0;
 	way.set("silent");
 	open();
-	await until(() => textOf(app.saved[1]) === "Done.");
+	await until(() => textOf(app.saved.at(-1)) === "Done.");
 	return { app, way, held };
 }
 
@@ -104,6 +106,21 @@ export const together = {
 		assert.equal(savedCall(app).state, "approval-requested");
 		await app.chats.close({ wait: 0 });
 		assert.equal(savedCall(app).errorText, unknown);
+	},
+
+	async "a tool's own error says so if nobody has answered"() {
+		const app = new App();
+		app.generate = (turn) => {
+			const execute = () => turn.ask("Pay?", { toolCallId: "pay", timeout: 1 });
+			return streamSteps(turn, [[call("pay")]], { pay: tool({ inputSchema: z.object({}), execute }) });
+		};
+		await app.finish("refund");
+		assert.equal(savedCall(app).errorText, "Sorry. Its question was not approved.");
+
+		const answered = await startAsking((ask) => ask().then(() => assert.fail("the bank is closed")));
+		await answered.tab.transport.answer(answered.tab.questions[0], "allow");
+		await answered.app.events();
+		assert.equal(savedCall(answered.app).errorText, "Sorry.");
 	},
 
 	async "a tool that goes on after a timeout may take effect"() {
