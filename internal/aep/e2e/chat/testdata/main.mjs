@@ -25,6 +25,7 @@ async function withoutFaults() {
 	await messages.change(alice);
 	await messages.switchChats(alice);
 	await messages.remove(alice);
+	await messages.recover(alice);
 }
 
 async function withFaultsOfWorkers() {

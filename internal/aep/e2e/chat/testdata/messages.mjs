@@ -91,3 +91,29 @@ export async function remove(alice) {
 	await chat.ends("finished", "Anew");
 	await chat.close();
 }
+
+/** @param {User} alice */
+export async function recover(alice) {
+	say("a tab runs the tool that was called while none was open");
+	const chat = new Chat(alice, "recover");
+	assert.equal(await chat.post("time zone"), 200);
+	await eventually(async () => (await chat.listed())?.last_run?.outcome, "finished");
+	const tab = await chat.open();
+	chat.lines.push("user: time zone");
+	await chat.ends("finished", "[timeZone: done] Europe/Lisbon");
+
+	say("a refused prompt returns to the input, and its error stays");
+	await tab.route(chat.api, async (route) => {
+		if (route.request().method() === "POST") await chat.post("Faster … one");
+		await route.continue();
+	});
+	await chat.send(tab, "Slower", "Faster … one");
+	await chat.streams("Faster", "This chat is still replying.");
+	await tab.unroute(chat.api);
+	alice.site.proceed();
+	await chat.ends("finished", "Faster … one", "This chat is still replying.");
+	await button(tab, "Send").click();
+	chat.lines.push("user: Slower");
+	await chat.ends("finished", "Slower");
+	await chat.close();
+}
