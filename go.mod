@@ -2,6 +2,9 @@ module github.com/sluice-relay/sluice
 
 go 1.26.0
 
+// Some packages of npm have Go files.
+ignore node_modules
+
 require (
 	github.com/KimMachineGun/automemlimit v1.0.2
 	github.com/aymanbagabas/go-udiff v0.4.2
