@@ -6,10 +6,17 @@ import { Chats } from "@sluice-relay/client/ai-sdk/server";
 import { Hono } from "hono";
 import { importPKCS8, SignJWT } from "jose";
 import { reply } from "./agent.mjs";
-import { load, remove, signIn, update } from "./stand-ins.mjs";
+import { guard, load, remove, update, userOf } from "./stand-ins.mjs";
 
 const url = process.env.SLUICE_URL ?? "http://127.0.0.1:8787";
-const app = new Hono().use(signIn);
+/** @type {Hono<{Variables: {user: string}}>} */
+const app = new Hono();
+app.use(async (c, next) => {
+	const refusal = guard(c.req.raw);
+	if (refusal) return refusal;
+	c.set("user", userOf(c.req.raw.headers));
+	return next();
+});
 
 const key = await importPKCS8(readFileSync("sluice.key", "utf8"), "EdDSA");
 /** @param {object} claims */

@@ -2,19 +2,28 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { simulateReadableStream } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
-import { basicAuth } from "hono/basic-auth";
-import { bodyLimit } from "hono/body-limit";
-import { every } from "hono/combine";
-import { csrf } from "hono/csrf";
 
-/**
- * Admits alice and bob with the password "demo". It refuses large posts, and those from other sites.
- * @type {import("hono").MiddlewareHandler<{Variables: {user: string}}>}
- */
-export const signIn = every(csrf(), bodyLimit({ maxSize: 4 * 1024 * 1024 }), basicAuth({
-	verifyUser: (user, password) => ["alice", "bob"].includes(user) && password === "demo",
-	onAuthSuccess: (c, user) => c.set("user", user),
-}));
+/** Returns who is signed in: alice or bob, with the password "demo". @param {Pick<Headers, "get">} headers */
+function find(headers) {
+	return ["alice", "bob"].find((user) => headers.get("authorization") === `Basic ${btoa(`${user}:demo`)}`);
+}
+
+/** Returns the user of a request that `guard` has admitted. @param {Pick<Headers, "get">} headers */
+export function userOf(headers) {
+	const user = find(headers);
+	if (!user) throw new Error("nobody is signed in");
+	return user;
+}
+
+/** Returns the response that refuses a request, or nothing to admit it. @param {Request} request */
+export function guard({ method, headers }) {
+	if (!find(headers)) return new Response("Sign in.", { status: 401, headers: { "www-authenticate": 'Basic realm="chat"' } });
+	if (method !== "POST") return undefined;
+	// Another site cannot make a browser post JSON here.
+	if (!headers.get("content-type")?.startsWith("application/json")) return new Response("Post JSON.", { status: 403 });
+	const bytes = Number(headers.get("content-length") ?? Infinity);
+	return bytes <= 4 * 1024 * 1024 ? undefined : new Response("The post is too large.", { status: 413 });
+}
 
 /** @param {string} session */
 const fileOf = (session) => `transcripts/${encodeURIComponent(session)}.json`;

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,7 +24,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// packages are the browser's driver, followed by those that the manual installs.
+// packages are the browser's driver, followed by those that the manual installs
+// for Hono.
 var packages = nodetest.Packages{
 	Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
 	Names: []string{
@@ -33,9 +35,14 @@ var packages = nodetest.Packages{
 }
 
 func TestTheManualInstallsTheTestedVersions(t *testing.T) {
-	want := "npm install " + strings.Join(packages.Names[1:], " ")
-	if !strings.Contains(manual.Page(t, "chat.md"), want) {
-		t.Errorf("docs/chat.md lacks %q", want)
+	forHono := slices.DeleteFunc(slices.Clone(packages.Names), func(name string) bool {
+		return slices.Contains(nextPackages.Names, name)
+	})
+	for _, names := range [][]string{nextPackages.Names[1:], forHono} {
+		want := "npm install " + strings.Join(names, " ") + "\n"
+		if !strings.Contains(manual.Page(t, "chat.md"), want) {
+			t.Errorf("docs/chat.md lacks %q", want)
+		}
 	}
 }
 

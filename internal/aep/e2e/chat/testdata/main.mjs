@@ -8,7 +8,7 @@ import { options, signIn } from "./user.mjs";
 
 install(options, "app");
 install(options, "impatient", options.slow ? [] : [
-	["page.jsx", "new SluiceTransport({", "new SluiceTransport({ interruptAfter: 6000,"],
+	["chat.jsx", "new SluiceTransport({", "new SluiceTransport({ interruptAfter: 6000,"],
 	["server.mjs", "new Chats({", "new Chats({ interruptAfter: 6000,"],
 	["server.mjs", "chats.close()", "chats.close({ wait: 100 })"],
 ]);

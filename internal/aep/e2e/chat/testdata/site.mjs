@@ -6,6 +6,8 @@ import http from "node:http";
 import net from "node:net";
 import { createInterface } from "node:readline";
 
+/** @typedef {[file: string, before: string, after: string]} Edit */
+
 /** Names the next step, or tells the Go test what to do with the relay. @param {string} line */
 export const say = (line) => console.log(JSON.stringify(line));
 
@@ -16,11 +18,10 @@ async function listen(server) {
 }
 
 /**
- * Installs the example with the client's archive, and builds its page.
- * @param {{root: string, key: string, bundle: string}} options @param {string} dir
- * @param {[file: string, before: string, after: string][]} edits
+ * Copies the example, and installs the client's archive in it.
+ * @param {{root: string, key: string}} options @param {string} dir @param {Edit[]} edits
  */
-export function install({ root, key, bundle }, dir, edits = []) {
+export function copyExample({ root, key }, dir, edits) {
 	const client = `${dir}/node_modules/@sluice-relay/client`;
 	fs.cpSync(`${root}/docs/examples/chat`, dir, { recursive: true });
 	fs.mkdirSync(client, { recursive: true });
@@ -31,7 +32,12 @@ export function install({ root, key, bundle }, dir, edits = []) {
 		if (!text.includes(before)) throw new Error(`${file} lacks ${before}`);
 		fs.writeFileSync(`${dir}/${file}`, text.replace(before, after));
 	}
-	execSync(`../node_modules/.bin/${bundle}`, { cwd: dir, stdio: "pipe" });
+}
+
+/** Installs the example for Hono, and builds its page. @param {{root: string, key: string, bundle: string}} options @param {string} dir @param {Edit[]} edits */
+export function install(options, dir, edits = []) {
+	copyExample(options, dir, edits);
+	execSync(`../node_modules/.bin/${options.bundle}`, { cwd: dir, stdio: "pipe" });
 }
 
 /** @param {string} relay */

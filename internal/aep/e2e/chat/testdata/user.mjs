@@ -37,7 +37,7 @@ export async function signIn(browser, site, name) {
 export const button = (tab, name) => tab.locator(`button:text-is("${name}")`);
 
 /** Returns a line for each message, question and error, and then the form's button. @param {Page} tab */
-export const shown = (tab) => tab.locator("article, section strong, [role=alert], form button").evaluateAll((elements) => elements.map((element) => {
+export const shown = (tab) => tab.locator("main").locator("article, section strong, [role=alert], form button").evaluateAll((elements) => elements.map((element) => {
 	if (element.tagName !== "ARTICLE") return element.textContent;
 	return `${element.className}: ${[...element.querySelectorAll("p")].map((part) => part.textContent).join(" ")}`;
 }));

@@ -1,0 +1,96 @@
+// Builds the example with Next.js. The slow test then uses it as Alice, through two deploys.
+import assert from "node:assert/strict";
+import { chromium } from "playwright-core";
+import { build, install, pause, proceed, serve } from "./next_app.mjs";
+import { say, Site } from "./site.mjs";
+import { button, Chat, options, signIn } from "./user.mjs";
+
+/** @type {{port: string}} */
+const { port } = JSON.parse(process.argv[2]);
+const site = new Site("app", options.relay); // only its address is used
+site.url = `http://127.0.0.1:${port}`;
+const asking = /** @type {const} */ (["[refund: working]", "Refund 5 euros?"]);
+const refunded = "[refund: done] Refunded 5 euros.";
+
+/** @param {Chat} chat */
+async function refusals(chat) {
+	say("the routes refuse a stranger, plain text and a bad ID");
+	const headers = { authorization: `Basic ${btoa("alice:demo")}` };
+	assert.equal((await fetch(`${site.url}/token`)).status, 401);
+	assert.equal((await fetch(chat.api)).status, 401);
+	assert.equal((await fetch(chat.api, { method: "POST", headers, body: "Hello" })).status, 403);
+	assert.equal((await fetch(`${chat.api}.json`, { headers })).status, 404);
+}
+
+/** @param {Chat} chat */
+async function replies(chat) {
+	const [tab] = chat.tabs;
+	say("a reply survives a reload");
+	pause();
+	await chat.send(tab, "Before … after");
+	await chat.streams("Before");
+	await tab.reload();
+	await chat.streams("Before");
+	proceed();
+	await chat.ends("finished", "Before … after");
+
+	say("a tool runs in the page");
+	await chat.send(tab, "time zone");
+	await chat.ends("finished", "[timeZone: done] Europe/Lisbon");
+
+	say("a link leads to another chat, and back");
+	await tab.getByRole("link", { name: "second" }).click();
+	await tab.locator("article").first().waitFor({ state: "detached" });
+	await tab.getByRole("link", { name: "first" }).click();
+	await chat.shows("Send");
+}
+
+/** @param {Chat} chat @param {Awaited<ReturnType<typeof serve>>} first */
+async function deploys(chat, first) {
+	const [tab] = chat.tabs;
+	say("a deploy lets a reply finish");
+	pause();
+	await chat.send(tab, "Old … server");
+	await chat.streams("Old");
+	await first.terminate();
+	const second = await serve(port);
+	proceed();
+	await chat.ends("finished", "Old … server");
+	assert.deepEqual(await first.exited, [143, null]);
+	await chat.isSaved();
+
+	say("an approval reaches the only server while it drains");
+	await chat.send(tab, "refund");
+	await chat.streams(...asking);
+	await second.terminate();
+	await button(tab, "Allow").click();
+	await chat.ends("finished", refunded);
+	assert.deepEqual(await second.exited, [143, null]);
+	assert.deepEqual(second.payments, ["paid 5 euros to alice"]);
+	await serve(port);
+	await chat.isSaved();
+}
+
+/** @param {Chat} chat */
+async function remove(chat) {
+	say("a chat is deleted");
+	assert.equal((await chat.user.context.request.delete(chat.api)).status(), 204);
+	assert.equal(await chat.listed(), undefined);
+	chat.lines = [];
+	await chat.isSaved();
+}
+
+install();
+if (options.slow) await build("--webpack");
+await build("--turbopack");
+if (options.slow) {
+	const server = await serve(port);
+	const alice = await signIn(await chromium.connectOverCDP(options.devtools), site, "alice");
+	const chat = new Chat(alice, "first");
+	await chat.open();
+	await refusals(chat);
+	await replies(chat);
+	await deploys(chat, server);
+	await remove(chat);
+}
+say("passed");
