@@ -7,6 +7,8 @@ import { promisify } from "node:util";
 import { copyExample, say } from "./site.mjs";
 import { eventually, options } from "./user.mjs";
 
+/** @typedef {{payments: string[], exited: Promise<unknown[]>, terminate: () => Promise<void>}} Server */
+
 const cwd = "app";
 const next = "node_modules/next/dist/bin/next";
 const env = { PATH: process.env.PATH, HOME: process.cwd(), NEXT_TELEMETRY_DISABLED: "1", NO_COLOR: "1", SLUICE_URL: options.relay };
@@ -39,7 +41,7 @@ export async function build(bundler) {
 	if (/warning/i.test(stdout + stderr)) throw new Error(stdout + stderr);
 }
 
-/** Starts `next start`. It ends with this script, also if that is killed. @param {string} port */
+/** Starts `next start`. It ends with this script, also if that is killed. @param {string} port @returns {Promise<Server>} */
 export async function serve(port) {
 	const execArgv = ["--import", "data:text/javascript,process.on('disconnect', () => process.exit())"];
 	const child = fork(next, ["start", "--hostname", "127.0.0.1", "--port", port], { cwd, env, execArgv, silent: true });

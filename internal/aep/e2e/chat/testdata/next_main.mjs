@@ -5,6 +5,8 @@ import { build, install, pause, proceed, serve } from "./next_app.mjs";
 import { say, Site } from "./site.mjs";
 import { button, Chat, options, signIn } from "./user.mjs";
 
+/** @import { Server } from "./next_app.mjs" */
+
 /** @type {{port: string}} */
 const { port } = JSON.parse(process.argv[2]);
 const site = new Site("app", options.relay); // only its address is used
@@ -45,7 +47,7 @@ async function replies(chat) {
 	await chat.shows("Send");
 }
 
-/** @param {Chat} chat @param {Awaited<ReturnType<typeof serve>>} first */
+/** @param {Chat} chat @param {Server} first */
 async function deploys(chat, first) {
 	const [tab] = chat.tabs;
 	say("a deploy lets a reply finish");
