@@ -233,7 +233,7 @@ export interface CommandOptions {
 	/** To repeat an `unanswered` command without applying it twice, give both calls the same. */
 	id?: string;
 	attributes?: Attributes;
-	/** For each step on the way to the agent, and then for its acknowledgement. By default 10 s. */
+	/** For the whole call. Without it, each step on the way to the agent has 10 s, and so has its acknowledgement. */
 	timeout?: number;
 }
 

@@ -28,6 +28,8 @@ export class Order {
 	#steps = new Set();
 	/** When the latest of them did. */
 	#startedAt = 0;
+	/** A caller's own timeout is for the whole call. */
+	#isTimedPerStep;
 	/** @type {Timer} */
 	#deadline;
 	#giveUp = () => {};
@@ -40,10 +42,10 @@ export class Order {
 	#timer;
 
 	/** @param {Relay} relay @param {string} session @param {string} type @param {unknown} data @param {api.CommandOptions} options */
-	constructor(relay, session, type, data, { question, id = newID(), attributes = {}, timeout = 10_000 }) {
+	constructor(relay, session, type, data, { question, id = newID(), attributes = {}, timeout }) {
 		demand(isName(session) && isName(id), "a command's session and id must be names");
 		demand(isName(type) && isCommand(type), `${type} is not a command's type`);
-		demand(isPositive(timeout), "timeout must be a positive number of milliseconds");
+		demand(timeout === undefined || isPositive(timeout), "timeout must be a positive number of milliseconds");
 		const about = question && { subject: question.id, cause: question.id };
 		/** @type {Json} */
 		this.event = envelope(type, { id, source: relay.source, agent: relay.agent, session }, data, { ...attributes, ...about });
@@ -53,7 +55,8 @@ export class Order {
 		if (!relay.hasToken) throw new SluiceError("unauthorized", "a command needs a token");
 		this.relay = relay;
 		this.question = question;
-		this.timeout = timeout;
+		this.timeout = timeout ?? 10_000;
+		this.#isTimedPerStep = timeout === undefined;
 	}
 
 	/** @param {AbortController} call @returns {Promise<api.Event>} */
@@ -81,9 +84,9 @@ export class Order {
 		}
 	}
 
-	/** Starts the timeout again (R4613). A step counts once, or retries would never end. @param {string} step */
+	/** Starts the default timeout again (R4613). A step counts once, or retries would never end. @param {string} step */
 	#noteStep(step) {
-		if (this.#steps.has(step)) return;
+		if (this.#steps.has(step) || (step !== "start" && !this.#isTimedPerStep)) return;
 		this.#steps.add(step);
 		this.#startedAt = performance.now();
 		clearTimeout(this.#deadline);

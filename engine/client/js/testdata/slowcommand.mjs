@@ -43,15 +43,15 @@ class SlowSocket {
 Object.assign(globalThis, { WebSocket: SlowSocket });
 globalThis.fetch = () => roundTrip().then(() => Response.json({ ceiling: "full" }));
 
-/** Answers a question, and returns the outcome and its time. @param {typeof link} given @param {number} tokenTime */
-async function allow(given, tokenTime = 0) {
+/** Answers a question, and returns the outcome and its time. @param {typeof link} given @param {number} tokenTime @param {number} [timeout] */
+async function allow(given, tokenTime = 0, timeout = undefined) {
 	link = given;
 	const token = () => new Promise((resolve) => setTimeout(resolve, tokenTime, "t"));
 	const sluice = connect({ url: "https://relay.example", token, onProblem() {} });
 	const question = /** @type {any} */ ({ id: "q", data: { prompt: "Pay?" } });
 	const began = Date.now();
 	let outcome = "";
-	void sluice.command("s", "control.attention.respond", { answer: { option: "allow" } }, { question })
+	void sluice.command("s", "control.attention.respond", { answer: { option: "allow" } }, { question, timeout })
 		.then(({ type }) => type, ({ kind }) => kind)
 		.then((result) => { outcome = result; });
 	while (outcome === "" && Date.now() - began < 120_000) {
@@ -70,4 +70,8 @@ assert.equal((await allow({ roundTrip: 1500, fault: "no-route once" })).outcome,
 assert.deepEqual(await allow({ roundTrip: 50, fault: "silence" }), { outcome: "unanswered", seconds: 10 });
 assert.deepEqual(await allow({ roundTrip: 50, fault: "close" }), { outcome: "unanswered", seconds: 10 });
 assert.deepEqual(await allow({ roundTrip: 60_000, fault: "" }), { outcome: "unreachable", seconds: 10 });
+
+// The caller's own timeout is for the whole call.
+assert.deepEqual(await allow({ roundTrip: 2000, fault: "" }, 2000, 5000), { outcome: "unreachable", seconds: 5 });
+assert.deepEqual(await allow({ roundTrip: 2000, fault: "silence" }, 0, 10_000), { outcome: "unanswered", seconds: 10 });
 console.log("passed");
