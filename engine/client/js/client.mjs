@@ -47,6 +47,9 @@ const runtime = ifAble(() => globalThis.process.getBuiltinModule("node:fs")) ? g
 /** Whether this is a page or one of its workers. Deno 1 has a window too. */
 const isBrowser = !runtime && !("Deno" in globalThis) && ("window" in globalThis || "importScripts" in globalThis);
 
+/** React Native passes for a browser, but its WebSocket can send headers. */
+const isReactNative = isBrowser && /** @type {any} */ (globalThis).navigator?.product === "ReactNative";
+
 /** Whether fetch can open a WebSocket, as in workerd. */
 const upgradesByFetch = "WebSocketPair" in globalThis;
 
@@ -430,6 +433,7 @@ function dial(relay, token, route, signal) {
 	const url = `${relay.url.replace("http", "ws")}/socket`;
 	if (runtime) return dialInProcess(runtime, url, headers, route);
 	if (!token) return plainLink(new WebSocket(url));
+	if (isReactNative) return plainLink(new /** @type {any} */ (WebSocket)(url, null, { headers }));
 	if (isBrowser) return plainLink(new WebSocket(`${url}?access_token=${encodeURIComponent(token)}`));
 	return plainLink(socketWith(url, { headers }));
 }

@@ -2,7 +2,7 @@
 
 import { demand } from "./errors.mjs";
 import { HTTPError } from "./failures.mjs";
-import { isBrowser, runtime, upgradesByFetch } from "./host.mjs";
+import { isBrowser, isReactNative, runtime, upgradesByFetch } from "./host.mjs";
 import { later, within } from "./time.mjs";
 import { newID } from "./values.mjs";
 
@@ -71,6 +71,7 @@ export function dial(relay, token, route, signal) {
 	const url = `${relay.url.replace("http", "ws")}/socket`;
 	if (runtime) return dialInProcess(runtime, url, headers, route);
 	if (!token) return plainLink(new WebSocket(url));
+	if (isReactNative) return plainLink(new /** @type {any} */ (WebSocket)(url, null, { headers }));
 	if (isBrowser) return plainLink(new WebSocket(`${url}?access_token=${encodeURIComponent(token)}`));
 	return plainLink(socketWith(url, { headers }));
 }

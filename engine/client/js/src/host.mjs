@@ -18,6 +18,9 @@ export const runtime = ifAble(() => globalThis.process.getBuiltinModule("node:fs
 /** Whether this is a page or one of its workers. Deno 1 has a window too. */
 export const isBrowser = !runtime && !("Deno" in globalThis) && ("window" in globalThis || "importScripts" in globalThis);
 
+/** React Native passes for a browser, but its WebSocket can send headers. */
+export const isReactNative = isBrowser && /** @type {any} */ (globalThis).navigator?.product === "ReactNative";
+
 /** Whether fetch can open a WebSocket, as in workerd. */
 export const upgradesByFetch = "WebSocketPair" in globalThis;
 

@@ -8,10 +8,10 @@ import { sent } from "./fakesocket.mjs";
 const dialed = [];
 
 class RecordingSocket extends WebSocket {
-	/** @param {string} url @param {any} options */
-	constructor(url, options) {
+	/** @param {string} url @param {any[]} rest */
+	constructor(url, ...rest) {
 		super(url);
-		dialed.push([url, options]);
+		dialed.push([url, ...rest]);
 	}
 }
 
@@ -57,11 +57,17 @@ await onHost({ process: { env: { AEP_TOKEN_FILE: "/token" } } }, (connect) => {
 // A page, whose bundler has added a process, and a page's worker.
 for (const name of ["window", "importScripts"]) {
 	await onHost({ process: { env: { AEP_TOKEN: "other" } }, [name]: {} }, async (connect) => {
-		assert.deepEqual(await publish(connect({ url, token: "secret" })), ["wss://relay.example/socket?access_token=secret", undefined]);
-		assert.deepEqual(await publish(connect({ url })), ["wss://relay.example/socket", undefined]);
+		assert.deepEqual(await publish(connect({ url, token: "secret" })), ["wss://relay.example/socket?access_token=secret"]);
+		assert.deepEqual(await publish(connect({ url })), ["wss://relay.example/socket"]);
 		assert.match(sent.at(-1).source, /^aep:\/\/browser\//);
 	});
 }
+
+// React Native has a window, but its WebSocket takes headers.
+Reflect.deleteProperty(globalThis, "navigator"); // Node's cannot be assigned
+await onHost({ process: { env: {} }, window: {}, navigator: { product: "ReactNative" } }, async (connect) => {
+	assert.deepEqual(await publish(connect({ url, token: "secret" })), ["wss://relay.example/socket", null, { headers: { Authorization: "Bearer secret" } }]);
+});
 
 await onHost({ process: undefined, WebSocket: StandardSocket }, async (connect) => {
 	await assert.rejects(connect({ url, token: "secret" }).session().ask("Deploy?"), { kind: "usage", message: /token in a header/ });
