@@ -448,7 +448,7 @@ function socketWith(url, options) {
 	} catch (error) {
 		// A standard WebSocket takes the options for the name of a subprotocol, which is invalid.
 		const isStandard = /** @type {Error} */ (error).name === "SyntaxError";
-		demand(!isStandard, "this JavaScript runtime's WebSocket cannot send the token in a header: use Node 22.3 or later, Bun, or Deno 2.5 or later");
+		demand(!isStandard, "this JavaScript runtime's WebSocket cannot send the token in a header: use the built-in one of Node 22.3 or later, Bun, or Deno 2.5 or later");
 		throw error;
 	}
 }

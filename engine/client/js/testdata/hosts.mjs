@@ -70,7 +70,7 @@ await onHost({ process: { env: {} }, window: {}, navigator: { product: "ReactNat
 });
 
 await onHost({ process: undefined, WebSocket: StandardSocket }, async (connect) => {
-	await assert.rejects(connect({ url, token: "secret" }).session().ask("Deploy?"), { kind: "usage", message: /token in a header/ });
+	await assert.rejects(connect({ url, token: "secret" }).session().ask("Deploy?"), { kind: "usage", message: /token in a header: use the built-in one/ });
 	await publish(connect({ url }));
 });
 
