@@ -11,13 +11,14 @@ import { button, Chat, options, signIn } from "./user.mjs";
 const { port } = JSON.parse(process.argv[2]);
 const site = new Site("app", options.relay); // only its address is used
 site.url = `http://127.0.0.1:${port}`;
+// For requests outside the page. Playwright's would abort at the login's 401, which Next.js logs as an error.
+const headers = { authorization: `Basic ${btoa("alice:demo")}` };
 const asking = /** @type {const} */ (["[refund: working]", "Refund 5 euros?"]);
 const refunded = "[refund: done] Refunded 5 euros.";
 
 /** @param {Chat} chat */
 async function refusals(chat) {
 	say("the routes refuse a stranger, plain text and a bad ID");
-	const headers = { authorization: `Basic ${btoa("alice:demo")}` };
 	assert.equal((await fetch(`${site.url}/token`)).status, 401);
 	assert.equal((await fetch(chat.api)).status, 401);
 	assert.equal((await fetch(chat.api, { method: "POST", headers, body: "Hello" })).status, 403);
@@ -76,7 +77,7 @@ async function deploys(chat, first) {
 /** @param {Chat} chat */
 async function remove(chat) {
 	say("a chat is deleted");
-	assert.equal((await chat.user.context.request.delete(chat.api)).status(), 204);
+	assert.equal((await fetch(chat.api, { method: "DELETE", headers })).status, 204);
 	assert.equal(await chat.listed(), undefined);
 	chat.lines = [];
 	await chat.isSaved();
