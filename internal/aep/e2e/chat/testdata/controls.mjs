@@ -46,6 +46,8 @@ export async function stop(alice) {
 	await eventually(() => slow.held.length > 0, true);
 	alice.site.proceed();
 	await chat.ends("finished", "One … ends");
+
+	say("the next reply begins, and that Stop arrives");
 	await chat.send(first, "Two … goes on");
 	await chat.streams("Two");
 	// Her own client delivers it, because the tab closes its socket when it has waited long enough.

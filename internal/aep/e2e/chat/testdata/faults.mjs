@@ -67,6 +67,8 @@ export async function deploy(alice) {
 	await chat.ends("finished", "Old … worker");
 	assert.deepEqual(await old.exited, [0, null]);
 	await chat.isSaved();
+
+	say("the next prompt goes to the new worker");
 	await chat.send(tab, "New worker");
 	await chat.ends("finished", "New worker");
 	await chat.close();
@@ -123,6 +125,8 @@ export async function deadWorker(alice) {
 	site.remove("SIGKILL");
 	for (const tab of chat.tabs) await eventually(async () => (await shown(tab)).slice(-2), [interrupted, "Send"]);
 	chat.lines.push("assistant: [refund: done]");
+
+	say("the next prompt ends the killed worker's run");
 	await chat.send(second, "And again");
 	await chat.ends("finished", "And again");
 	assert.equal((await chat.listed()).run, undefined);
