@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { sent } from "./fakesocket.mjs";
 
-/** @type {[string, any][]} the arguments of each WebSocket */
+/** @type {unknown[][]} the arguments of each WebSocket */
 const dialed = [];
 
 class RecordingSocket extends WebSocket {
