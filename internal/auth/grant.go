@@ -161,8 +161,12 @@ func (s GrantSpec) Grant() (*Grant, error) {
 		holderID: holderOf("grant", s.Name),
 	}
 	switch rate := s.EventsPerSecond; {
-	case s.Name == "" || len(s.Name) > maxNameBytes || !utf8.ValidString(s.Name) || strings.ContainsFunc(s.Name, unicode.IsControl):
-		return nil, &FieldError{"name", fmt.Errorf("must be 1 to %d bytes of text without control characters", maxNameBytes)}
+	case s.Name == "":
+		return nil, &FieldError{"name", errors.New("is missing or empty; every grant needs a name, which identifies it in logs and metrics")}
+	case len(s.Name) > maxNameBytes:
+		return nil, &FieldError{"name", fmt.Errorf("must be at most %d bytes, got %d", maxNameBytes, len(s.Name))}
+	case !utf8.ValidString(s.Name) || strings.ContainsFunc(s.Name, unicode.IsControl):
+		return nil, &FieldError{"name", errors.New("must be UTF-8 text without control characters")}
 	case !fleetName.MatchString(g.Fleet):
 		return nil, &FieldError{"fleet", errFleetName}
 	case s.MaxConnections < 0:

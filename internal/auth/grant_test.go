@@ -108,3 +108,14 @@ func TestCountersAndBucketsAreBounded(t *testing.T) {
 		t.Errorf("%d buckets", n)
 	}
 }
+
+func TestGrantNameErrorsNameTheCause(t *testing.T) {
+	for name, want := range map[string]string{
+		"": "name: is missing", strings.Repeat("n", maxNameBytes+1): "got 257", "a\tb": "control characters", "\xff": "UTF-8",
+	} {
+		_, err := GrantSpec{Name: name, May: []string{"observe"}}.Grant()
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.20q: %v, want %q", name, err, want)
+		}
+	}
+}

@@ -140,7 +140,8 @@ func actOnHost(m *upstream.Manager, host string, do func(*upstream.Manager, stri
 	}
 	if _, _, err := upstream.ParseUpstream(host); err != nil {
 		// The outcome is logged, and err would quote a pasted URL with its password.
-		return "", report.RefusedError("That is not a valid host name. Enter NAME, wss://NAME or ws://localhost:PORT, without a user or a path.")
+		return "", report.RefusedError("That is not a valid host name. Enter NAME, wss://NAME or ws://localhost:PORT, without a user or a path. " +
+			"NAME is a domain name with a dot, and has no port.")
 	}
 	err := do(m, host)
 	if errors.Is(err, upstream.ErrBanned) {

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 
@@ -26,8 +27,18 @@ func ParseUpstream(text string) (hostname string, noSSL bool, err error) {
 	host, port, hasPort := strings.Cut(name, ":")
 	local := host == "localhost" || host == "127.0.0.1"
 	switch {
+	case strings.Contains(name, "@"):
+		return bad("a user or password is not allowed")
+	case strings.ContainsAny(name, "/?#"):
+		return bad("a path or query is not allowed, not even a final slash")
+	case host == "":
+		return bad("the host name is missing")
+	case !local && (host[0] == '[' || net.ParseIP(host) != nil):
+		return bad("a domain name is needed; the only IP address allowed is 127.0.0.1")
+	case !local && !strings.Contains(host, "."):
+		return bad("a domain name with a dot is needed; only localhost may have no dot, a port or no TLS")
 	case !local && !firehose.ValidHandle(host):
-		return bad("a host name is needed, without a path")
+		return bad("a domain name is needed: letters, digits and hyphens, with dots between its parts")
 	case !local && hasPort:
 		return bad("a port is allowed only for localhost")
 	case !local && noSSL:

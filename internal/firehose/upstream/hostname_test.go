@@ -37,6 +37,23 @@ func TestParseUpstream(t *testing.T) {
 	}
 }
 
+func TestParseUpstreamNamesTheCause(t *testing.T) {
+	for text, want := range map[string]string{
+		"ws://pds:3000":          "with a dot",
+		"wss://pds.example.com/": "path",
+		"ws://localhost:80/":     "path",
+		"me:pw@pds.example.com":  "user",
+		"wss://":                 "missing",
+		"ws://10.0.0.1:80":       "IP address",
+		"ws://[::1]:80":          "IP address",
+		"my_pds.example.com":     "letters, digits and hyphens",
+	} {
+		if _, _, err := ParseUpstream(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
 // Settings are refused with a reason, and the defaults are right.
 func TestConfig(t *testing.T) {
 	good := func() Config {
