@@ -1,6 +1,7 @@
 package aepcmd
 
 import (
+	"encoding/binary"
 	"os"
 	"path/filepath"
 	"testing"
@@ -36,4 +37,35 @@ func TestLocalZoneName(t *testing.T) {
 	f("Asia/Tokyo", "linux", "TZ=:"+filepath.Join(dir, "macos"))
 	f("UTC", "linux", "TZ=")
 	f("", "linux", "TZ=CET-1CEST,M3.5.0,M10.5.0/3")
+}
+
+// fixedZoneFile returns a zone file (RFC 8536, version 1) with a single offset.
+func fixedZoneFile(hours uint32) []byte {
+	data := append([]byte("TZif"), make([]byte, 32)...)
+	for _, field := range []uint32{1, 4, hours * 3600} { // types, bytes of names, the type's offset
+		data = binary.BigEndian.AppendUint32(data, field)
+	}
+	return append(data, "\x00\x00ABC\x00"...)
+}
+
+// Covers R4692.
+func TestLocalZoneMustMatchItsLink(t *testing.T) {
+	f := func(name string, hours uint32, matches bool) {
+		t.Helper()
+		dir := t.TempDir()
+		link, target := filepath.Join(dir, "localtime"), filepath.Join(dir, "zoneinfo", name)
+		fixture.NoError(t, os.MkdirAll(filepath.Dir(target), 0o700))
+		fixture.NoError(t, os.Symlink(target, link))
+		fixture.NoError(t, os.WriteFile(link, fixedZoneFile(hours), 0o600))
+		got, err := localZoneName(nil, link)
+		if (err == nil) != matches || (got == name) != matches {
+			t.Errorf("%s with an offset of %d hours: %q, %v", name, hours, got, err)
+		}
+	}
+	f("Etc/UTC", 0, true)
+	f("Asia/Tokyo", 9, true)
+	f("Etc/UTC", 9, false)
+	f("Asia/Tokyo", 0, false)
+	f("Europe/London", 0, false) // right only in winter
+	f("Europe/London", 1, false)
 }

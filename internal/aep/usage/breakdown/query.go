@@ -45,7 +45,7 @@ type Query struct {
 // error begins with the parameter's name. It may read a zone's file, so no loop calls it.
 func ParseQuery(value func(name string) string, now time.Time) (q Query, err error) {
 	q.zone = withPlus(value("tz"))
-	zone, err := loadZone(q.zone)
+	zone, err := LoadZone(q.zone)
 	if err != nil {
 		return q, err
 	}

@@ -11,6 +11,10 @@ import (
 
 const dayLength = 24 * time.Hour
 
+// imageZone is where /etc/localtime links in most container images. Its file cannot be
+// trusted: a zone that is mounted or copied over the link replaces the link's target.
+const imageZone = "Etc/UTC"
+
 // zoneName matches the names of the IANA database. They begin with a capital, unlike the
 // other files in a system's copy of it, such as "localtime".
 var zoneName = regexp.MustCompile(`^[A-Z][\w+-]{0,31}(/[A-Z][\w+-]{0,31}){0,2}$`)
@@ -19,17 +23,20 @@ var errZone = errors.New("tz must name a time zone, such as America/Los_Angeles 
 
 // IsZone reports whether a name is valid for tz. It may read a file.
 func IsZone(name string) bool {
-	_, err := loadZone(name)
+	_, err := LoadZone(name)
 	return name != "" && err == nil
 }
 
-// loadZone may read a file.
-func loadZone(name string) (*time.Location, error) {
+// LoadZone returns the zone of a name, and UTC for "". It may read a file.
+func LoadZone(name string) (*time.Location, error) {
 	if name == "" {
 		return time.UTC, nil
 	}
 	if name == "Local" || !zoneName.MatchString(name) { // Go takes "Local" for the relay's own zone
 		return nil, errZone
+	}
+	if name == imageZone {
+		return time.FixedZone(name, 0), nil
 	}
 	zone, err := time.LoadLocation(name)
 	if err != nil {
