@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
@@ -13,12 +14,12 @@ func (a *app) relayLogger(cfg config.Config) (log *slog.Logger, flush func()) {
 	if !a.Exits {
 		return direct, func() {} // a queued write must not outlive app.main
 	}
-	w := &logWriter{out: a.Stderr, onDrop: func(lines int) {
+	w := cmdline.NewLogWriter(a.Stderr, func(lines int) {
 		direct.Warn("log lines were dropped because stderr was not being read", "lines", lines)
-	}}
+	})
 	log = newLogger(w, cfg)
 	slog.SetDefault(log) // for the warning about a proxy variable
-	return log, func() { w.flush(logExitWait) }
+	return log, w.Flush
 }
 
 // newLogger returns the log handler that the configuration asks for.

@@ -63,7 +63,7 @@ func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
-	out, detached := a.Stderr, cmd.Bool(flagDetached)
+	out, detached := a.Log(), cmd.Bool(flagDetached)
 	if detached {
 		file, err := adapter.OpenLog(dir)
 		if err != nil {

@@ -267,7 +267,7 @@ func (a *app) askConfig(cmd *cli.Command) (cfg ask.Config, err error) {
 	return ask.Config{
 		Relay: relay.ForPublishing(), Names: s,
 		Redactor: redact.New(redact.Options{Home: home, Secrets: secrets, KeepPII: s.KeepPII}),
-		Notice:   func(text string) { fmt.Fprintf(a.Stderr, "sluice ask: %s\n", client.Clean(text)) },
+		Notice:   func(text string) { fmt.Fprintf(a.Notices(), "sluice ask: %s\n", client.Clean(text)) },
 	}, nil
 }
 

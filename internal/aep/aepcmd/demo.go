@@ -119,7 +119,7 @@ func (a *app) runDemo(ctx context.Context, cmd *cli.Command) error {
 	o := demo.Options{
 		Relay:    relay,
 		Fleet:    fleet.Config{Seed: seed, Agents: cmd.Int(flagDemoAgents), Rate: cmd.Float(flagDemoRate)},
-		Duration: duration, HTTP: cmd.Bool(flagDemoHTTP), Status: a.Stderr,
+		Duration: duration, HTTP: cmd.Bool(flagDemoHTTP), Status: a.Log(),
 	}
 	o.Fleet.PlainNames = cmd.Bool(flagDemoPlain)
 	if !cmd.IsSet(flagDemoRate) {
@@ -129,7 +129,7 @@ func (a *app) runDemo(ctx context.Context, cmd *cli.Command) error {
 		return cmdline.UsageError{Err: err}
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
+	defer a.NoteSignal(ctx, stop)()
 	if err := demo.Run(ctx, o); err != nil {
 		return fmt.Errorf("demo: %w", err)
 	}

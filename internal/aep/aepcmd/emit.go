@@ -237,11 +237,12 @@ func (e *emission) progress(n int64) {
 
 func (e *emission) notice(text string) {
 	e.clearBar()
-	fmt.Fprintf(e.app.Stderr, "sluice emit: %s\n", text)
+	fmt.Fprintf(e.app.Notices(), "sluice emit: %s\n", text)
 }
 
 func (e *emission) refused(r publish.Refusal) {
 	e.clearBar()
+	e.app.AwaitLog()
 	if r.Line == 0 {
 		fmt.Fprintf(e.app.Stderr, "%s: %s\n", e.name, r.Reason)
 		return
@@ -251,11 +252,12 @@ func (e *emission) refused(r publish.Refusal) {
 
 func (e *emission) warning(line int64, text string) {
 	e.clearBar()
-	fmt.Fprintf(e.app.Stderr, "%s:%d: warning: %s\n", e.name, line, text)
+	fmt.Fprintf(e.app.Notices(), "%s:%d: warning: %s\n", e.name, line, text)
 }
 
 func (e *emission) summary(took time.Duration) {
 	rate := float64(e.total.Events) / math.Max(took.Seconds(), 1e-3)
+	e.app.AwaitLog()
 	fmt.Fprintf(e.app.Stderr, "sluice emit: %d events in, %d refused, %.2f s, %.0f events/s\n",
 		e.total.Events, e.total.Refused, took.Seconds(), rate)
 }

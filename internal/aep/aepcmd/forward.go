@@ -140,7 +140,7 @@ func (a *app) runForward(ctx context.Context, cmd *cli.Command) error {
 func (a *app) forwardOptions(cmd *cli.Command) (forward.Options, error) {
 	o := forward.Options{
 		OpenFor: cmd.Duration(flagForwardOpenFor), RetryFor: cmd.Duration(flagForwardRetryFor), KeepGoing: cmd.Bool(flagForwardKeepGoing),
-		Log: func(line string) { fmt.Fprintf(a.Stderr, "%s: %s\n", cmd.FullName(), line) },
+		Log: func(line string) { fmt.Fprintf(a.Log(), "%s: %s\n", cmd.FullName(), line) },
 	}
 	types, err := forwardTypes(cmd)
 	if err != nil {

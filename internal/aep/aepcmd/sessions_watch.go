@@ -69,13 +69,13 @@ type sessionLines struct {
 
 func (l *sessionLines) Outage(text string) {
 	l.down = true
-	fmt.Fprintf(l.env.Stderr, "sluice sessions: %s\n", text)
+	fmt.Fprintf(l.env.Notices(), "sluice sessions: %s\n", text)
 }
 
 func (l *sessionLines) Frame(f sessions.Frame) (err error) {
 	if l.down {
 		l.down = false
-		fmt.Fprintln(l.env.Stderr, "sluice sessions: connected")
+		fmt.Fprintln(l.env.Notices(), "sluice sessions: connected")
 	}
 	if f.Type == sessions.Snapshot {
 		l.noteOutdated(f.Outdated)
@@ -96,7 +96,7 @@ func (l *sessionLines) Frame(f sessions.Frame) (err error) {
 func (l *sessionLines) noteOutdated(reason string) {
 	if reason != l.outdated {
 		l.outdated = reason
-		fmt.Fprintln(l.env.Stderr, "sluice sessions:", cmp.Or(sessions.OutdatedText(reason), "the list is up to date again"))
+		fmt.Fprintln(l.env.Notices(), "sluice sessions:", cmp.Or(sessions.OutdatedText(reason), "the list is up to date again"))
 	}
 }
 

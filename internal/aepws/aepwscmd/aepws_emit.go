@@ -86,11 +86,15 @@ func (a *app) runAEPWSEmit(ctx context.Context, cmd *cli.Command) error {
 	ctx, stop, release := cmdline.CatchEmitSignals(ctx)
 	defer release()
 	o.Stop = stop
-	o.Refused = func(line int64, reason string) { fmt.Fprintf(a.Stderr, "%s:%d: %s\n", name, line, reason) }
-	o.Notice = func(n aepwsclient.Notice) { fmt.Fprintf(a.Stderr, "%s: %s\n", cmd.FullName(), n) }
+	o.Refused = func(line int64, reason string) {
+		a.AwaitLog()
+		fmt.Fprintf(a.Stderr, "%s:%d: %s\n", name, line, reason)
+	}
+	o.Notice = func(n aepwsclient.Notice) { fmt.Fprintf(a.Notices(), "%s: %s\n", cmd.FullName(), n) }
 	begun := time.Now()
 	stats, err := aepwsclient.Publish(ctx, in, o)
 	took := max(time.Since(begun).Seconds(), 1e-3)
+	a.AwaitLog()
 	fmt.Fprintf(a.Stderr, "%s: %d events acknowledged, %d sent as best_effort, %d refused, %.2f s, %.0f events/s\n",
 		cmd.FullName(), stats.Acknowledged, stats.BestEffort, stats.Refused, took, float64(stats.Acknowledged+stats.BestEffort)/took)
 	switch {

@@ -121,7 +121,7 @@ func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.
 	stats, err := aepwsclient.Follow(ctx, o, out)
 	out.EndSilence()
 	if stats.Malformed+stats.Dropped+stats.Gaps > 0 {
-		fmt.Fprintf(a.Stderr, "%s: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
+		fmt.Fprintf(a.Notices(), "%s: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
 			cmd.FullName(), stats.Gaps, stats.Dropped, stats.Malformed)
 	}
 	if err == nil || (platform.BrokenPipe(err) && !errors.Is(err, client.ErrCursorFile)) {

@@ -48,19 +48,23 @@ func NoArguments(cmd *cli.Command) error {
 // usage for a UsageError, a cli.ExitCoder's own, and otherwise 1. An error with
 // empty text is not printed.
 func Exit(stderr io.Writer, program string, err error, usage int) int {
+	if err != nil && err.Error() != "" {
+		_, _ = fmt.Fprintf(stderr, "%s: %s\n", program, auth.HideInvitations(err.Error()))
+	}
+	return exitCode(err, usage)
+}
+
+func exitCode(err error, usage int) int {
 	if err == nil {
 		return 0
 	}
-	code := 1
 	if exit, ok := errors.AsType[cli.ExitCoder](err); ok {
-		code = exit.ExitCode()
-	} else if _, ok := errors.AsType[UsageError](err); ok {
-		code = usage
+		return exit.ExitCode()
 	}
-	if text := err.Error(); text != "" {
-		_, _ = fmt.Fprintf(stderr, "%s: %s\n", program, auth.HideInvitations(text))
+	if _, ok := errors.AsType[UsageError](err); ok {
+		return usage
 	}
-	return code
+	return 1
 }
 
 // NotEmpty rejects flags with an empty value, which is most likely an unset

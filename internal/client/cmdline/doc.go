@@ -12,6 +12,9 @@
 // clean up calls [CatchSignal]; one that a signal ends normally first calls
 // [RunUntilStopped]. Only the latter may use package os/signal itself.
 //
+// A command that runs for long writes its log lines to [Env.Log] or [Env.Notices],
+// so that a stalled reader of standard error cannot stop its work.
+//
 // Thread rule: any goroutine; [ProtectStderr] runs before others start, and a
 // [TailOutput] belongs to one goroutine.
 package cmdline

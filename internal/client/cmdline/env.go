@@ -34,13 +34,15 @@ type Env struct {
 	// end the process (R2435), and the relay's signals stay caught, so that a late one
 	// cannot change its exit code (R460).
 	Exits bool
+
+	log *commandLog // nil except in ProcessEnv: a queued write must not outlive a test's command
 }
 
 // ProcessEnv returns the environment of this process. Call it first in main: it
 // calls [ProtectStderr].
 func ProcessEnv() *Env {
 	ProtectStderr()
-	return &Env{Lookup: os.LookupEnv, Environ: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr, Exits: true}
+	return &Env{Lookup: os.LookupEnv, Environ: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr, Exits: true, log: newCommandLog(os.Stderr)}
 }
 
 // Root returns the command "sluice" with the given subcommands.
@@ -95,12 +97,14 @@ func (e *Env) Run(ctx context.Context, root *cli.Command, args []string) int {
 	if interrupted && errors.Is(err, context.Canceled) {
 		err = errInterrupted
 	}
-	code := Exit(e.Stderr, root.Name, err, ExitUsage)
+	e.endLog(interrupted, func() {
+		Exit(e.Stderr, root.Name, err, ExitUsage)
+		if interrupted && (err == nil || err.Error() == "") {
+			signals.report()
+		}
+	})
 	if !interrupted {
-		return code
-	}
-	if err == nil || err.Error() == "" {
-		signals.report()
+		return exitCode(err, ExitUsage)
 	}
 	return signals.end()
 }

@@ -137,6 +137,7 @@ func (in *interruption) nextStep() func() {
 func (in *interruption) forceEnd() {
 	code := in.end()
 	time.AfterFunc(reportTimeout, func() { os.Exit(code) })
+	in.env.AwaitLog()
 	in.report()
 	os.Exit(code)
 }

@@ -36,7 +36,8 @@ func CatchSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 // UntilSignal is [CatchSignal] after [Env.SurviveClosedStdout].
 func (e *Env) UntilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	e.SurviveClosedStdout()
-	return CatchSignal(ctx)
+	ctx, stop := CatchSignal(ctx)
+	return ctx, e.NoteSignal(ctx, stop)
 }
 
 // SurviveClosedStdout makes a write to a closed standard output fail with EPIPE

@@ -59,7 +59,7 @@ func (o *TailOutput[E, N]) ExplainSilence(relay fmt.Stringer, replayFlag string,
 	o.hinted = make(chan struct{})
 	o.quiet = time.AfterFunc(QuietAfter, func() {
 		defer close(o.hinted)
-		fmt.Fprintf(o.env.Stderr, "%s: %s\n", o.command, hint)
+		fmt.Fprintf(o.env.Notices(), "%s: %s\n", o.command, hint)
 	})
 }
 
@@ -86,7 +86,7 @@ func (o *TailOutput[E, N]) Event(event E) error {
 func (o *TailOutput[E, N]) Notice(n N) {
 	o.EndSilence()
 	_ = o.out.Flush() // the next Event or Flush returns the same error
-	fmt.Fprintf(o.env.Stderr, "%s: %s\n", o.command, n)
+	fmt.Fprintf(o.env.Notices(), "%s: %s\n", o.command, n)
 }
 
 // Flush writes the buffered lines and picks up a change of the terminal's width.

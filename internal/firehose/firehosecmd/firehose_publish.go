@@ -119,9 +119,10 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 			_, err := fmt.Fprintln(a.Stdout, line)
 			return err
 		},
-		Notice: func(text string) { fmt.Fprintf(a.Stderr, "sluice firehose publish: %s\n", text) },
+		Notice: func(text string) { fmt.Fprintf(a.Notices(), "sluice firehose publish: %s\n", text) },
 	})
 	took := max(time.Since(begun).Seconds(), 1e-3)
+	a.AwaitLog()
 	fmt.Fprintf(a.Stderr, "sluice firehose publish: %d frames in, %d bytes, %.2f s, %.0f frames/s\n",
 		stats.Frames, stats.Bytes, took, float64(stats.Frames)/took)
 	switch {

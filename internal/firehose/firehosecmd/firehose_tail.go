@@ -98,7 +98,7 @@ func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command, o firehosec
 	stats, err := firehoseclient.Follow(ctx, o, out)
 	out.EndSilence()
 	if stats.Malformed+stats.NotRising > 0 {
-		fmt.Fprintf(a.Stderr, "sluice firehose tail: left out %d messages that could not be read and %d frames whose number did not rise\n",
+		fmt.Fprintf(a.Notices(), "sluice firehose tail: left out %d messages that could not be read and %d frames whose number did not rise\n",
 			stats.Malformed, stats.NotRising)
 	}
 	if err == nil || (platform.BrokenPipe(err) && !errors.Is(err, client.ErrCursorFile)) {

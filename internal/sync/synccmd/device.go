@@ -1,6 +1,7 @@
 package synccmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -97,10 +98,11 @@ func inheritFlags(names ...string) cli.BeforeFunc {
 // other goroutines.
 type deviceRun struct {
 	*app
-	cmd   *cli.Command
-	out   *deviceOutput
-	roots *x509.CertPool // authorities of the relays, nil for the system's
-	line  *syncLine      // progress of the current or last sync, or nil
+	notices io.Writer // replaces Stderr in say if the command runs until it is stopped
+	cmd     *cli.Command
+	out     *deviceOutput
+	roots   *x509.CertPool // authorities of the relays, nil for the system's
+	line    *syncLine      // progress of the current or last sync, or nil
 }
 
 // deviceOutput wraps standard output and records its error, to distinguish its
@@ -230,5 +232,5 @@ func (r *deviceRun) say(format string, args ...any) {
 	if r.line != nil {
 		r.line.clear()
 	}
-	fmt.Fprintf(r.Stderr, "%s: %s\n", r.cmd.FullName(), render.Escape(fmt.Sprintf(format, args...)))
+	fmt.Fprintf(cmp.Or(r.notices, r.Stderr), "%s: %s\n", r.cmd.FullName(), render.Escape(fmt.Sprintf(format, args...)))
 }

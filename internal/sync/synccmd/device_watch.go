@@ -54,6 +54,7 @@ func (r *deviceRun) watch(ctx context.Context) error {
 			return r.usage("--%s must be at least 0", flagDeviceAfter)
 		}
 	}
+	r.notices = r.Notices()
 	return r.with(func(d *device.Device) error {
 		s, err := d.Status()
 		if err != nil {

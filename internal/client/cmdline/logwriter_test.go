@@ -1,4 +1,4 @@
-package main
+package cmdline
 
 import (
 	"bytes"
@@ -24,7 +24,7 @@ func TestLogWriterQueuesThenDropsForStalledReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const lineBytes = 1 << 10
 		out := &gatedWriter{open: make(chan struct{})}
-		w := &logWriter{out: out, onDrop: func(n int) { fmt.Fprintf(out, "dropped %d\n", n) }}
+		w := &LogWriter{out: out, onDrop: func(n int) { fmt.Fprintf(out, "dropped %d\n", n) }}
 		var want bytes.Buffer
 		began := time.Now()
 		for i := range 1 + logQueueBytes/lineBytes { // the first one blocks in out
@@ -58,7 +58,7 @@ func TestLogWriterBoundsTheWaitForSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var want bytes.Buffer
 		out := &slowWriter{}
-		w := &logWriter{out: out}
+		w := &LogWriter{out: out}
 		began := time.Now()
 		for i := range 1000 {
 			fmt.Fprintln(io.MultiWriter(w, &want), i)

@@ -1,4 +1,4 @@
-package main
+package cmdline
 
 import (
 	"io"
@@ -10,18 +10,18 @@ const (
 	// logWait is how long a log call waits for its line to be written. It is far
 	// below the second after which a blocked loop makes the relay unready.
 	logWait = 50 * time.Millisecond
-	// logExitWait is how long the relay waits for queued lines before it exits.
+	// logExitWait is how long a stopped process waits for queued lines.
 	logExitWait = time.Second
 	// logQueueBytes bounds the lines that wait for a stalled reader.
 	logQueueBytes = 1 << 20
 )
 
-// logWriter keeps a slow or stalled log reader from blocking the event loops,
-// which log. Normally Write returns when the line is out, so a crash loses
+// LogWriter keeps a slow or stalled log reader from blocking the goroutines that
+// log. Normally Write returns when the line is out, so a crash loses
 // nothing. Once callers have waited logWait in total, lines are only queued for
 // the rest of the second, which also batches a busy access log. If a single wait
 // takes that long, they are queued until the reader has caught up. Any goroutine.
-type logWriter struct {
+type LogWriter struct {
 	// Immutable after construction.
 	out    io.Writer
 	onDrop func(lines int) // called between two writes to out
@@ -36,8 +36,13 @@ type logWriter struct {
 	drained chan struct{} // closed when drain returns; nil while it does not run
 }
 
+// NewLogWriter returns a writer to out. It calls onDrop where lines are missing.
+func NewLogWriter(out io.Writer, onDrop func(lines int)) *LogWriter {
+	return &LogWriter{out: out, onDrop: onDrop}
+}
+
 // Write implements io.Writer for one whole line. It never fails.
-func (w *logWriter) Write(line []byte) (int, error) {
+func (w *LogWriter) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	if len(w.queue)+len(line) > logQueueBytes {
 		w.dropped++
@@ -64,11 +69,19 @@ func (w *logWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// flush waits until the queue is written or the timeout is over.
-func (w *logWriter) flush(timeout time.Duration) {
+// Flush gives the reader a second to take the queued lines.
+func (w *LogWriter) Flush() { w.flush(logExitWait) }
+
+// pending returns a channel that is closed when the queue is written, or nil if it is.
+func (w *LogWriter) pending() <-chan struct{} {
 	w.mu.Lock()
-	drained := w.drained
-	w.mu.Unlock()
+	defer w.mu.Unlock()
+	return w.drained
+}
+
+// flush waits until the queue is written or the timeout is over.
+func (w *LogWriter) flush(timeout time.Duration) {
+	drained := w.pending()
 	if drained == nil {
 		return
 	}
@@ -82,7 +95,7 @@ func (w *logWriter) flush(timeout time.Duration) {
 }
 
 // drain writes until the queue is empty.
-func (w *logWriter) drain() {
+func (w *LogWriter) drain() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.queue) > 0 || w.dropped > 0 {
