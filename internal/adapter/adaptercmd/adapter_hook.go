@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime/debug"
 
 	"github.com/urfave/cli/v3"
 
@@ -45,7 +46,18 @@ func (a *app) adapterHookCommand() *cli.Command {
 	}
 }
 
-func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) {
+// printHookPanic must be called by the deferred function that has recovered value.
+func (a *app) printHookPanic(value any) {
+	_, _ = fmt.Fprintf(a.Stderr, "sluice adapter hook: panic: %v\n%s", value, debug.Stack())
+}
+
+func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) error {
+	// A panic would exit with 2, which tools read as a decision (R4670).
+	defer func() {
+		if value := recover(); value != nil {
+			a.printHookPanic(value)
+		}
+	}()
 	tool := cmd.Args().First()
 	if hooks.Lookup(tool) == nil {
 		return fmt.Errorf("unknown tool %q: see sluice adapter install --help", tool)
@@ -54,9 +66,11 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 		dir, err := a.adapterDir(cmd)
 		return err == nil && install.InForce("vscode", project, dir, a.Variable)
 	})
+	body := &hookBody{rest: payload, onPanic: a.printHookPanic}
+	sent := false
 	defer func() {
-		if err != nil || foreign {
-			_, _ = io.Copy(io.Discard, payload) // or the tool's write would fail
+		if !sent {
+			body.drain() // or the tool's write would fail
 		}
 	}()
 	if err != nil || foreign {
@@ -76,7 +90,8 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 	if err != nil {
 		return err
 	}
-	reply, err := instance.HookFrom(ctx, origin, tool, payload, instance.Secrets(a.Variable)...)
+	reply, err := instance.HookFrom(ctx, origin, tool, body, instance.Secrets(a.Variable)...)
+	sent = err == nil
 	if err == nil && len(reply) > 0 && origin.Rewakes {
 		_, _ = a.Stderr.Write(reply)
 		return errWake
