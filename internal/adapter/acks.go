@@ -3,7 +3,9 @@ package adapter
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/lib/exactjson"
 )
 
@@ -13,6 +15,8 @@ const maxAcks = 1024
 type Ack struct {
 	Session string
 	Text    []byte
+
+	unlogged *hooks.Draft // in place of the others, if the log could not take it
 }
 
 // Acks holds the latest acknowledgements, so that a retried command gets the same one
@@ -31,10 +35,10 @@ func (c *Acks) Add(command []byte, a Ack) {
 	}
 }
 
-// Find returns the acknowledgement of a command with the same source and id.
+// Find returns the latest acknowledgement of a command with the same source and id.
 func (c *Acks) Find(command []byte) (_ Ack, found bool) {
 	key, ok := commandKey(command)
-	for _, a := range c.kept {
+	for _, a := range slices.Backward(c.kept) {
 		if ok && a.command == key {
 			return a.Ack, true
 		}

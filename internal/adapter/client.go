@@ -59,6 +59,9 @@ func Start(ctx context.Context, dir string, cmd *exec.Cmd) (Instance, error) {
 			return in, err
 		}
 	}
+	if err := CheckDisk(dir); err != nil {
+		return Instance{}, fmt.Errorf("the adapter did not start: %w", err)
+	}
 	return Instance{}, fmt.Errorf("the adapter did not start: see %s", log.file.Name())
 }
 

@@ -231,7 +231,7 @@ func (w *worker) onQuestionRefused(id string) {
 // would be told that an applied answer had failed.
 func (w *worker) command(text []byte, sender string) {
 	if ack, retried := w.acks.Find(text); retried {
-		if err := w.box.Repeat(ack.Session, ack.Text); err != nil {
+		if err := w.acknowledgeAgain(text, ack); err != nil {
 			w.log.Warn("cannot acknowledge a retried command", "error", err)
 		}
 		return
@@ -246,17 +246,47 @@ func (w *worker) command(text []byte, sender string) {
 	// of this command before anybody learns that it is accepted, or one more tool call could
 	// pass a cancel.
 	w.noteSteered()
-	if len(result.Events) > 0 {
-		// The first event accepts or rejects the command. It is published apart from the
-		// others, because its text is kept for retries.
-		verdict := result.Events[0]
-		if detail, ok := verdict.Data["detail"].(string); ok { // not published at level metadata
-			w.log.Info("command rejected", "session", verdict.Session, "detail", w.server.redactor.Text(detail))
+	if len(result.Events) == 0 {
+		return
+	}
+	// The first event accepts or rejects the command. It is published apart from the
+	// others, because its text is kept for retries.
+	verdict := result.Events[0]
+	result.Events = result.Events[1:]
+	if detail, ok := verdict.Data["detail"].(string); ok { // not published at level metadata
+		w.log.Info("command rejected", "session", verdict.Session, "detail", w.server.redactor.Text(detail))
+	}
+	err := w.acknowledge(text, verdict, now)
+	switch {
+	case result.Approval != nil:
+		// The tool may act on it only if the log says who has allowed what (R4672).
+		if err == nil {
+			_, err = w.publish(result.Events[0], now)
+			result.Events = result.Events[1:]
 		}
-		if ack := w.publish(verdict, now); ack != nil {
-			w.acks.Add(text, Ack{verdict.Session, ack})
+		if err != nil {
+			result = w.mapper.Revoke(result.Approval, now)
 		}
-		result.Events = result.Events[1:]
+	case err != nil:
+		// The command takes effect, and its sender will retry. A text must not be said twice.
+		w.acks.Add(text, Ack{unlogged: &verdict})
 	}
 	w.applyAt(result, now)
+}
+
+// acknowledge publishes the verdict on a command, and keeps its text for retries.
+func (w *worker) acknowledge(command []byte, verdict hooks.Draft, at time.Time) error {
+	text, err := w.publish(verdict, at)
+	if text != nil {
+		w.acks.Add(command, Ack{Session: verdict.Session, Text: text})
+	}
+	return err
+}
+
+// acknowledgeAgain answers the retry of a command.
+func (w *worker) acknowledgeAgain(command []byte, ack Ack) error {
+	if ack.unlogged != nil {
+		return w.acknowledge(command, *ack.unlogged, time.Now())
+	}
+	return w.box.Repeat(ack.Session, ack.Text)
 }

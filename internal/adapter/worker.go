@@ -231,8 +231,11 @@ func (w *worker) apply(result hooks.Result) { w.applyAt(result, time.Now()) }
 // applyAt publishes a result's events, and then releases the hooks that it
 // answers, so that a decision is in the log before the tool acts on it.
 func (w *worker) applyAt(result hooks.Result, at time.Time) {
+	unlogged := false // the question whose hook is to be held
 	for _, draft := range result.Events {
-		w.publish(draft, at)
+		if _, err := w.publish(draft, at); err != nil && draft.ID == result.Question {
+			unlogged = true
+		}
 	}
 	for _, reply := range result.Replies {
 		if h := w.held[reply.Question]; h != nil {
@@ -247,15 +250,22 @@ func (w *worker) applyAt(result hooks.Result, at time.Time) {
 			w.log.Warn("cannot save the open sessions", "error", err)
 		}
 	}
+	if unlogged { // nobody will see it, so only the tool can ask (R4671)
+		w.apply(w.mapper.Timeout(result.Question, time.Now()))
+	}
 }
 
-// publish reduces a draft to its capture level and returns the event's text.
-func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
+// publish reduces a draft to its capture level and returns the event's text. The outbox
+// has logged and counted any error.
+func (w *worker) publish(d hooks.Draft, at time.Time) ([]byte, error) {
 	event, ok := w.server.cfg.EventOf(d, w.agent, w.server.redactor.current.Load(), at)
 	if !ok {
-		return nil
+		return nil, nil
 	}
-	text, _ := w.box.Append(event) // the outbox logs and counts its errors
+	text, err := w.box.Append(event)
+	if err != nil {
+		return nil, err
+	}
 	if d.Type == "attention.requested" {
 		// An answer carries the digest of the text that its sender saw. That is the text
 		// after redaction, so only now can the mapper learn what to compare it with (HOOK-7).
@@ -264,5 +274,5 @@ func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
 		// change of network, find out now and not with the next heartbeat.
 		w.box.Probe(d.Session)
 	}
-	return text
+	return text, nil
 }

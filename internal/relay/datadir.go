@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
@@ -31,7 +32,7 @@ func (r *Relay) checkStores() error {
 	}
 	switch err := checkDataDir(r.cfg.Data, files...); {
 	case err == nil:
-	case isFull(err):
+	case platform.IsDiskFull(err):
 		// What is stored can still be served, and space may come back.
 		r.log.Warn("the data directory is full", "error", err)
 	case r.cfg.DataSet && r.cfg.Named:
@@ -46,7 +47,7 @@ func (r *Relay) checkStores() error {
 
 // checkData implements surface.Host.CheckData.
 func (r *Relay) checkData(file string) error {
-	if err := checkDataDir(r.cfg.Data, file); err != nil && !isFull(err) {
+	if err := checkDataDir(r.cfg.Data, file); err != nil && !platform.IsDiskFull(err) {
 		return &settings.VariableError{Env: settings.EnvData, Err: err}
 	}
 	return nil
@@ -89,8 +90,6 @@ func checkDataFiles(dir string, files []string) error {
 	}
 	return nil
 }
-
-func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 func notWritable(path string, err error) error {
 	if withPath, ok := errors.AsType[*fs.PathError](err); ok {

@@ -40,6 +40,9 @@ func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
 		a.adviseInstall(ctx, dir, &status)
 	}
 	status.Warnings = append(status.Warnings, a.checkHooks(dir, status)...)
+	if full := adapter.CheckDisk(dir); full != nil {
+		status.Warnings = append(status.Warnings, full.Error()+": until you free some space, events are dropped and questions return to their tools")
+	}
 	switch {
 	case errors.Is(err, adapter.ErrNotRunning):
 		if cmd.Bool("json") {

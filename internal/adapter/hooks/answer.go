@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/lib/exactjson"
@@ -15,6 +16,20 @@ type answer struct {
 	Option string `json:"option"`
 	Text   string `json:"text"`
 	Values object `json:"values"`
+}
+
+// Approval is an answer that the tool has not got yet, and that is no refusal.
+type Approval struct {
+	session  *session
+	question *question
+}
+
+// Revoke takes back the Approval of the latest result. The question returns to the tool,
+// as if its time had run out.
+func (m *Mapper) Revoke(a *Approval, now time.Time) Result {
+	c := &call{mapper: m, session: a.session, now: now}
+	c.letGo(a.question)
+	return c.result
 }
 
 var errNotAsked = errors.New("the question is only for")

@@ -46,6 +46,11 @@ type Result struct {
 	Replies  []Reply // for hooks that are being held
 	Changed  bool    // whether a saved Snapshot is out of date
 
+	// Approval is set if a command has answered a question, other than by refusing it. Events
+	// then begins with control.accepted and attention.answered. If the caller cannot
+	// publish those, it must carry out the result of [Mapper.Revoke] instead of this one.
+	Approval *Approval
+
 	Steering Steering
 }
 

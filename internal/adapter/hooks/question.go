@@ -267,6 +267,9 @@ func (c *call) respond(text []byte) error {
 	}
 	c.session = s
 	q.refused = applied["option"] == q.refusal
+	if !q.refused {
+		c.result.Approval = &Approval{s, q}
+	}
 	command := c.accept()
 	data := object{"answer": applied, "by": cmp.Or(command.by, c.name("agent")), "via": "control"}
 	d := c.emitAbout(q, "attention.answered", command.id, data)
