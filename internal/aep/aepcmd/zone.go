@@ -41,7 +41,7 @@ func localZoneName(lookup func(string) (string, bool), systemFile string) (strin
 		return "", fmt.Errorf("cannot tell this computer's time zone from %q", source)
 	}
 	if !matchesName(source, name) {
-		return "", fmt.Errorf("cannot name this computer's time zone: %q should be %s, but holds another zone", source, name)
+		return "", fmt.Errorf("cannot name this computer's time zone: the file of %s holds another zone, perhaps a mounted one", name)
 	}
 	return name, nil
 }
