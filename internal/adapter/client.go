@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// LogFile is the log of a detached adapter, in its state directory.
+	// LogFile is the log of a detached adapter, in its [RunDir].
 	LogFile = "adapter.log"
 
 	maxPayloadBytes = 32 << 20
@@ -33,9 +33,6 @@ const (
 // Start runs cmd, which is an adapter for dir, in the background and waits until
 // it listens. If several start at once, all return the one that got the lock.
 func Start(ctx context.Context, dir string, cmd *exec.Cmd) (Instance, error) {
-	if err := makeDir(dir); err != nil {
-		return Instance{}, err
-	}
 	log, err := OpenLog(dir)
 	if err != nil {
 		return Instance{}, err
@@ -149,9 +146,13 @@ const maxLogBytes = 1 << 20
 // Log is the size-limited log file of a detached adapter.
 type Log struct{ file *os.File }
 
-// OpenLog opens the log in dir for appending.
+// OpenLog opens this machine's log in the state directory dir for appending.
 func OpenLog(dir string) (Log, error) {
-	f, err := os.OpenFile(filepath.Join(dir, LogFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	run, err := makeRunDir(dir)
+	if err != nil {
+		return Log{}, err
+	}
+	f, err := os.OpenFile(filepath.Join(run, LogFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err == nil {
 		Log{f}.trim()
 	}

@@ -18,6 +18,13 @@
 // Four times a second the worker also looks at what no hook reports: Claude
 // Code's status file, the transcripts, the user's [Presence], and whether the tools still run.
 //
+// # One home on several machines
+//
+// A lock may not reach another machine, and an address on loopback never does. So the
+// record says where it is valid, and is touched while its adapter runs. An adapter keeps
+// what only it may write in its [RunDir] (place.go), and sends the logs that others have
+// abandoned (adopt.go).
+//
 // # Other local users
 //
 // Every request needs a key. The hook key permits only hooks, and is in the

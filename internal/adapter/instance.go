@@ -34,6 +34,7 @@ type Instance struct {
 	SecretVariables string `json:"secret_env,omitempty"`
 	// Detached is [Config.Detached]. It is false in 1.1.0 and earlier: use [Instance.InForeground].
 	Detached bool `json:"detached,omitempty"`
+	place
 }
 
 // DetachedFlag names the flag with which an adapter is started in the background.
@@ -64,16 +65,22 @@ func ThisBuild() Build {
 	return Build{SizeBytes: info.Size(), ModifiedUnix: info.ModTime().Unix()}
 }
 
-// Find returns the adapter that runs in dir, or ErrNotRunning.
+// Find returns this machine's adapter for the state directory dir, or ErrNotRunning.
 func Find(dir string) (Instance, error) {
 	var in Instance
+	dir = RunDir(dir)
 	unlock, err := platform.LockPath(dir, platform.Shared, 0)
 	switch {
 	case err == nil:
-		_ = platform.Remove(filepath.Join(dir, instanceFile)) // left by a crash
+		if left, _ := readRecord(dir); !left.isElsewhere() {
+			_ = platform.Remove(filepath.Join(dir, instanceFile)) // left by a crash
+		}
 		unlock()
 	case errors.Is(err, platform.ErrLocked):
 		err = readJSON(filepath.Join(dir, instanceFile), &in)
+	}
+	if in.isElsewhere() { // its successor here has yet to replace it
+		in = Instance{}
 	}
 	if in.Address == "" && (err == nil || errors.Is(err, fs.ErrNotExist)) {
 		err = ErrNotRunning
@@ -81,19 +88,22 @@ func Find(dir string) (Instance, error) {
 	return in, err
 }
 
-// lockDir makes this process the adapter of dir, or returns ErrRunning.
-func lockDir(dir string) (unlock func(), err error) {
-	if err := makeDir(dir); err != nil {
-		return nil, err
-	}
+// lockDir makes this process the adapter of dir and returns its [RunDir], or ErrRunning.
+func lockDir(dir string) (run string, unlock func(), err error) {
 	// The holder may be a call of Find, or an adapter that is about to listen.
 	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		if in, err := Find(dir); err == nil {
-			return nil, fmt.Errorf("%w (process %d, on %s)", ErrRunning, in.PID, in.Address)
+			return "", nil, fmt.Errorf("%w (process %d, on %s)", ErrRunning, in.PID, in.Address)
 		}
-		if unlock, err := platform.LockPath(dir, platform.Exclusive, 0); !errors.Is(err, platform.ErrLocked) {
-			return unlock, err
+		if run, err = makeRunDir(dir); err != nil {
+			return "", nil, err
+		}
+		if unlock, err := platform.LockPath(run, platform.Exclusive, 0); !errors.Is(err, platform.ErrLocked) {
+			if left, _ := readRecord(run); err == nil && left.isElsewhere() {
+				_ = platform.Remove(filepath.Join(run, instanceFile)) // with the lock, it would look alive
+			}
+			return run, unlock, err
 		}
 	}
-	return nil, fmt.Errorf("%s: %w", dir, platform.ErrLocked)
+	return "", nil, fmt.Errorf("%s: %w", run, platform.ErrLocked)
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 const readTimeout = 10 * time.Second
@@ -54,6 +53,8 @@ type server struct {
 	// immutable after construction
 	cfg      Config
 	self     Instance
+	runDir   string // see RunDir
+	label    label
 	relay    *client.Relay
 	redactor *redactor
 	guard    *auth.Guard
@@ -81,11 +82,13 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	unlock, err := lockDir(cfg.Dir)
+	runDir, unlock, err := lockDir(cfg.Dir)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	s.runDir = runDir
+	s.label = s.newLabel()
 	listener, err := listen(cfg)
 	if err != nil {
 		return err
@@ -93,13 +96,12 @@ func Run(ctx context.Context, cfg Config) error {
 	defer func() { _ = listener.Close() }()
 	s.self = Instance{
 		PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text(), Build: build,
-		SecretVariables: cfg.SecretVariables, Detached: cfg.Detached,
+		SecretVariables: cfg.SecretVariables, Detached: cfg.Detached, place: here(),
 	}
-	record := filepath.Join(cfg.Dir, instanceFile)
-	if err := errors.Join(saveHookKey(cfg), client.WritePrivateJSON(record, s.self)); err != nil {
+	defer s.removeRecord()
+	if err := errors.Join(saveHookKey(cfg), s.writeRecord()); err != nil {
 		return err
 	}
-	defer func() { _ = platform.Remove(record) }()
 	return s.serve(ctx, listener)
 }
 
@@ -147,11 +149,18 @@ func (s *server) serve(ctx context.Context, listener net.Listener) error {
 	go func() { failed <- web.Serve(listener) }()
 	s.cfg.Log.Info("adapter listening", "address", s.self.Address, "relay", s.relay.String())
 	s.resume()
-	var err error
+	var err, replaced error
+	var sharing sync.WaitGroup
+	if here().known() {
+		sharing.Go(func() { replaced = s.keepRecord(ctx) })
+		sharing.Go(func() { s.adoptLogs(ctx) })
+	}
 	select {
 	case err = <-failed:
 	case <-ctx.Done():
 	}
+	s.stop()
+	sharing.Wait()
 	s.closeWorkers()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
@@ -160,7 +169,7 @@ func (s *server) serve(ctx context.Context, listener net.Listener) error {
 	}
 	s.relay.HTTP.CloseIdleConnections()
 	s.cfg.Log.Info("adapter stopped")
-	return err
+	return errors.Join(err, replaced)
 }
 
 // resume starts the workers of the tools used before, which may have events to
@@ -177,7 +186,7 @@ func (s *server) resume() {
 }
 
 func (s *server) outboxDir(tool *hooks.Tool) string {
-	return filepath.Join(s.cfg.Dir, "outbox", tool.Name)
+	return filepath.Join(s.runDir, logsDir, tool.Name)
 }
 
 // worker returns the worker of a tool, and starts it on first use.

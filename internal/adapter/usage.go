@@ -83,7 +83,7 @@ func (w *worker) noteUsage() error {
 func (w *worker) restoreUsage() {
 	var early []hooks.Usage
 	err := errors.Join(
-		readJSON(filepath.Join(w.server.cfg.Dir, w.agent+".usage.json"), &w.usageState.inherited),
+		readJSON(filepath.Join(w.server.runDir, w.agent+".usage.json"), &w.usageState.inherited),
 		client.ReadFile(w.earlyUsageFile(), maxSnapshotBytes, func(text []byte) error { return json.Unmarshal(text, &early) }),
 	)
 	if err != nil {
@@ -94,7 +94,7 @@ func (w *worker) restoreUsage() {
 }
 
 func (w *worker) earlyUsageFile() string {
-	return filepath.Join(w.server.cfg.Dir, w.agent+".waiting-usage.json")
+	return filepath.Join(w.server.runDir, w.agent+".waiting-usage.json")
 }
 
 func idsOf(usage []hooks.Usage) (ids []string) {

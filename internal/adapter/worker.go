@@ -62,7 +62,7 @@ type worker struct {
 // that will be.
 func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	w = &worker{
-		server: s, agent: tool.Name, log: s.cfg.Log.With("tool", tool.Name), snapshot: filepath.Join(s.cfg.Dir, tool.Name+".sessions.json"),
+		server: s, agent: tool.Name, log: s.cfg.Log.With("tool", tool.Name), snapshot: filepath.Join(s.runDir, tool.Name+sessionsSuffix),
 		jobs: make(chan func(), maxQueuedJobs), done: make(chan struct{}), steering: newSteering(),
 		held: map[string]*hold{}, daemons: daemons{links: map[string]daemonLink{}},
 	}

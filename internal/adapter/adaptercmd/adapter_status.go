@@ -51,7 +51,7 @@ func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
 		for _, warning := range status.Warnings {
 			_, _ = fmt.Fprintln(a.Stderr, "warning:", termsafe.Replace(warning, '?'))
 		}
-		return fmt.Errorf("%w; once installed, it starts with a tool's next session and logs to %s", err, filepath.Join(dir, adapter.LogFile))
+		return fmt.Errorf("%w; once installed, it starts with a tool's next session and logs to %s", err, filepath.Join(adapter.RunDir(dir), adapter.LogFile))
 	case err != nil:
 		return err
 	case cmd.Bool("json"):
@@ -97,6 +97,9 @@ func (a *app) printAdapterStatus(dir string, s adapter.Status) {
 	}
 	row("adapter", "running on %s (process %d)", s.Address, s.PID)
 	row("directory", "%s", dir)
+	if run := adapter.RunDir(dir); run != dir {
+		row("", "this machine's events and log are in %s", run)
+	}
 	row("relay", "%s", s.Relay)
 	row("capture", "%s", s.Capture)
 	row("questions", "capture %s, timeout %s", s.AttentionCapture, s.QuestionTimeout)

@@ -72,6 +72,12 @@ func (o *Outbox) path(number int64) string {
 	return filepath.Join(o.cfg.Dir, fmt.Sprintf("%016d%s", number, segmentSuffix))
 }
 
+// HasEvents reports whether the log in dir has a segment.
+func HasEvents(dir string) bool {
+	entries, _ := os.ReadDir(dir) // a missing log has none
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == segmentSuffix })
+}
+
 func (o *Outbox) makeDir() error {
 	if err := os.MkdirAll(o.cfg.Dir, 0o700); err != nil {
 		return err

@@ -177,6 +177,13 @@ func (o *Outbox) Status() Status {
 	return status
 }
 
+// HasSession reports whether a session is in the log, or has lately ended there.
+func (o *Outbox) HasSession(name string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.sessions[name] != nil || o.state.hasEnded(name)
+}
+
 // AwaitConnection waits until the first connection attempt or ctx ends, and
 // reports whether the relay is connected.
 func (o *Outbox) AwaitConnection(ctx context.Context) bool {

@@ -53,3 +53,13 @@ func ProcessArgs(pid int) []string {
 	text, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
 	return strings.FieldsFunc(string(text), func(r rune) bool { return r == 0 })
 }
+
+// Loopback names the boot and the network namespace of this process. Processes that
+// share both can reach each other on loopback. Both are empty if either is unknown.
+func Loopback() (boot, network string) {
+	network, _ = os.Readlink("/proc/self/ns/net")
+	if network == "" || bootID() == "" {
+		return "", ""
+	}
+	return bootID(), network
+}

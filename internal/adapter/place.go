@@ -1,0 +1,190 @@
+package adapter
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/lib/tick"
+)
+
+const (
+	// placesDir holds the run directories other than the state directory itself.
+	placesDir = "places"
+	maxPlaces = 256
+
+	// staleAfter is how long a run directory counts as held after its last touch. It
+	// allows for an NFS client, which may cache a file's time for a minute.
+	staleAfter = 10 * time.Minute
+)
+
+// Times that tests change.
+var (
+	recordCheck = time.Second // between an adapter's looks at its own record
+	touchAfter  = time.Minute
+)
+
+var errReplaced = errors.New("another adapter has taken over this one's directory, as after a long sleep: start it again")
+
+// place says where an adapter's address is valid. It is zero in 1.4.0 and earlier, and on
+// systems other than Linux.
+type place struct {
+	Boot    string `json:"boot,omitempty"`
+	Network string `json:"network,omitempty"` // the network namespace
+}
+
+var here = sync.OnceValue(func() (p place) {
+	p.Boot, p.Network = platform.Loopback()
+	return p
+})
+
+func (p place) known() bool { return p.Boot != "" }
+
+func (p place) isElsewhere() bool { return p.known() && here().known() && p != here() }
+
+// subdir returns the run directory that p uses while the state directory is taken.
+func (p place) subdir(dir string) string {
+	sum := sha256.Sum256([]byte(p.Boot + " " + p.Network))
+	return filepath.Join(dir, placesDir, fmt.Sprintf("%x", sum[:8]))
+}
+
+// RunDir returns the directory with the record, the logs and the sessions of this
+// machine's adapter. It is the state directory dir, unless that is in use elsewhere (R4681).
+func RunDir(dir string) string {
+	if !here().known() {
+		return dir
+	}
+	own := here().subdir(dir)
+	if isLocked(own) {
+		return own // an adapter stays where it has started
+	}
+	in, touched := readRecord(dir)
+	// The lock is seen only within one kernel, where it also covers a paused container.
+	if in.isElsewhere() && (isLocked(dir) || isFresh(touched, diskTime(dir))) {
+		return own
+	}
+	return dir
+}
+
+// makeRunDir creates the state directory and the [RunDir], and returns the latter.
+func makeRunDir(dir string) (string, error) {
+	if err := makeDir(dir); err != nil {
+		return "", err
+	}
+	run := RunDir(dir)
+	if _, err := os.Stat(run); err == nil {
+		return run, nil
+	}
+	places := filepath.Dir(run)
+	if entries, _ := os.ReadDir(places); len(entries) >= maxPlaces {
+		return "", fmt.Errorf("%s has the logs of %d other machines (fixed limit): give this one its own --state-dir", places, maxPlaces)
+	}
+	return run, makeDir(run)
+}
+
+func isLocked(dir string) bool {
+	unlock, err := platform.LockPath(dir, platform.Shared, 0)
+	if err == nil {
+		unlock()
+	}
+	return errors.Is(err, platform.ErrLocked)
+}
+
+// readRecord returns the record in a run directory and its time, or zero values.
+func readRecord(run string) (in Instance, touched time.Time) {
+	path := filepath.Join(run, instanceFile)
+	if readJSON(path, &in) != nil || in.Address == "" {
+		return Instance{}, time.Time{}
+	}
+	return in, modified(path)
+}
+
+// modified returns the time of a file, or zero if it is missing.
+func modified(path string) time.Time {
+	info, err := os.Stat(path)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// isFresh also rejects a time far in the future, which a clock that was set back leaves.
+func isFresh(touched, now time.Time) bool { return now.Sub(touched).Abs() < staleAfter }
+
+// diskTime returns the time by the clock that stamps the files in dir. On NFS that is
+// the server's, so the machines' own clocks need not agree.
+func diskTime(dir string) time.Time {
+	places := filepath.Join(dir, placesDir)
+	_ = os.Mkdir(places, 0o700) // the next step fails too
+	f, err := os.CreateTemp(places, "clock")
+	if err != nil {
+		return time.Now()
+	}
+	_ = f.Close() // it is empty
+	defer func() { _ = os.Remove(f.Name()) }()
+	if now := modified(f.Name()); !now.IsZero() {
+		return now
+	}
+	return time.Now()
+}
+
+// touch writes a record's first byte again. Unlike os.Chtimes, that leaves the time
+// to the file server.
+func touch(record string) error {
+	f, err := os.OpenFile(record, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString("{")
+	return errors.Join(err, f.Close())
+}
+
+func (s *server) recordPath() string { return filepath.Join(s.runDir, instanceFile) }
+
+func (s *server) writeRecord() error {
+	if err := client.WritePrivateJSON(s.recordPath(), s.self); err != nil || !here().known() {
+		return err
+	}
+	return s.writeLabel()
+}
+
+// removeRecord leaves the record of a successor alone.
+func (s *server) removeRecord() {
+	if in, _ := readRecord(s.runDir); in.Key == "" || in.Key == s.self.Key {
+		_ = platform.Remove(s.recordPath())
+	}
+}
+
+// keepRecord keeps the record fresh until ctx ends. If the run directory has gone to
+// another adapter, it stops this one and returns errReplaced (R4682).
+func (s *server) keepRecord(ctx context.Context) (err error) {
+	touched := time.Now().Round(0) // the wall clock also runs while the machine sleeps
+	tick.Every(recordCheck, ctx.Done(), func() {
+		in, _ := readRecord(s.runDir)
+		_, statErr := os.Stat(s.recordPath())
+		missing := errors.Is(statErr, fs.ErrNotExist)
+		replaced := in.Key != "" && in.Key != s.self.Key
+		adopted := missing && s.runDir != s.cfg.Dir
+		switch {
+		case replaced || adopted:
+			err = errReplaced
+			s.stop()
+		case missing: // a command of 1.4.0 on another machine deletes it
+			_ = s.writeRecord() // the next tick tries again
+		case time.Since(touched).Abs() >= touchAfter:
+			touched = time.Now().Round(0)
+			if err := touch(s.recordPath()); err != nil {
+				s.cfg.Log.Warn("cannot touch the adapter's record", "error", err)
+			}
+		}
+	})
+	return err
+}

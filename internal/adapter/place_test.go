@@ -1,0 +1,260 @@
+//go:build linux
+
+package adapter
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/adapter/outbox"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+)
+
+var otherBoot = place{Boot: "other", Network: "net:[1]"}
+
+// leaveRecord writes the record of an adapter at p that was last touched some time ago.
+func leaveRecord(tb testing.TB, run string, p place, age time.Duration) {
+	tb.Helper()
+	path := filepath.Join(run, instanceFile)
+	must(tb, makeDir(run))
+	must(tb, client.WritePrivateJSON(path, Instance{PID: 1, Address: "127.0.0.1:1", Key: "theirs", place: p}))
+	setAge(tb, path, age)
+}
+
+func setAge(tb testing.TB, path string, age time.Duration) {
+	must(tb, os.Chtimes(path, time.Time{}, time.Now().Add(-age)))
+}
+
+func exists(path string) bool { return !modified(path).IsZero() }
+
+// Covers R4680, R4681.
+func TestRunDirFollowsTheRecord(t *testing.T) {
+	for name, c := range map[string]struct {
+		place                place
+		age                  time.Duration
+		locked, aside, finds bool
+	}{
+		"another boot":             {place: otherBoot, age: 9 * time.Minute, aside: true},
+		"another namespace":        {place: place{here().Boot, "net:[1]"}, locked: true, aside: true},
+		"a clock that is ahead":    {place: otherBoot, age: -5 * time.Minute, aside: true},
+		"a paused container":       {place: otherBoot, age: time.Hour, locked: true, aside: true},
+		"stale":                    {place: otherBoot, age: 11 * time.Minute},
+		"a clock that was reset":   {place: otherBoot, age: -24 * time.Hour},
+		"a crash here":             {place: here()},
+		"a sleep here":             {place: here(), age: time.Hour, locked: true, finds: true},
+		"1.4.0, which has crashed": {},
+		"1.4.0, which runs":        {age: time.Hour, locked: true, finds: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			leaveRecord(t, dir, c.place, c.age)
+			if c.locked {
+				unlock, err := platform.LockPath(dir, platform.Exclusive, 0)
+				must(t, err)
+				defer unlock()
+			}
+			if run := RunDir(dir); (run != dir) != c.aside {
+				t.Errorf("the run directory is %s", run)
+			}
+			if _, err := Find(dir); (err == nil) != c.finds {
+				t.Errorf("Find: %v", err)
+			}
+			if c.aside && !exists(filepath.Join(dir, instanceFile)) {
+				t.Error("the record is deleted")
+			}
+		})
+	}
+}
+
+// Covers R4681.
+func TestSecondMachineKeepsToItsSubdirectory(t *testing.T) {
+	r := newRig(t)
+	dir := r.cfg.Dir
+	leaveRecord(t, dir, otherBoot, 0)
+	r.start()
+	must(t, os.Remove(filepath.Join(dir, instanceFile))) // the first machine's adapter stops
+	must(t, Stop(t.Context(), dir))
+	r.stop()
+	for _, name := range []string{logsDir, testTool + sessionsSuffix} {
+		if exists(filepath.Join(dir, name)) || !exists(filepath.Join(here().subdir(dir), name)) {
+			t.Errorf("%s is in the wrong directory", name)
+		}
+	}
+	if !exists(filepath.Join(dir, settingsFile)) || RunDir(dir) != dir {
+		t.Error("the settings are not shared, or the next adapter would not return to the state directory")
+	}
+}
+
+// Covers R4681.
+func TestSubdirectoriesAreBounded(t *testing.T) {
+	r := newRig(t)
+	leaveRecord(t, r.cfg.Dir, otherBoot, 0)
+	for i := range maxPlaces {
+		must(t, makeDir(filepath.Join(r.cfg.Dir, placesDir, fmt.Sprint(i))))
+	}
+	if err := Run(t.Context(), r.cfg); err == nil || !strings.Contains(err.Error(), "fixed limit") {
+		t.Errorf("Run: %v", err)
+	}
+}
+
+// Covers R4680, R4682.
+func TestAdapterKeepsItsRecordUntilItIsReplaced(t *testing.T) {
+	shorten(t, &recordCheck)
+	shorten(t, &touchAfter)
+	r := newRig(t)
+	record := filepath.Join(r.cfg.Dir, instanceFile)
+	ended := make(chan error, 1)
+	go func() { ended <- Run(t.Context(), r.cfg) }()
+	poll.Until(t, "the record", func() bool { return exists(record) })
+	must(t, os.Remove(record))
+	poll.Until(t, "the record's return", func() bool { return exists(record) })
+	setAge(t, record, time.Hour)
+	poll.Until(t, "a touch", func() bool { return isFresh(modified(record), time.Now()) })
+	if in, err := Find(r.cfg.Dir); err != nil || in.place != here() {
+		t.Errorf("Find: %+v, %v", in, err)
+	}
+	leaveRecord(t, r.cfg.Dir, otherBoot, 0)
+	if err := <-ended; !errors.Is(err, errReplaced) || !exists(record) {
+		t.Errorf("Run: %v; the successor's record exists: %t", err, exists(record))
+	}
+}
+
+// abandon leaves a session with unsent events in a run directory, as a crash in another boot does.
+func abandon(r *rig, run string, age time.Duration) {
+	crashed := newRig(r.TB)
+	crashed.origin.Process = hooks.Process{PID: os.Getpid(), Start: thisProcess(r).Start}
+	crashed.start().hook("PreToolUse", "make")
+	crashed.stop()
+	must(r, makeDir(run))
+	must(r, os.Rename(filepath.Join(crashed.cfg.Dir, logsDir), filepath.Join(run, logsDir)))
+	sessions, err := os.ReadFile(filepath.Join(crashed.cfg.Dir, testTool+sessionsSuffix))
+	must(r, err)
+	sessions = []byte(strings.ReplaceAll(string(sessions), here().Boot, otherBoot.Boot))
+	must(r, os.WriteFile(filepath.Join(run, testTool+sessionsSuffix), sessions, 0o600))
+	must(r, r.cfg.Save(r.cfg.Dir))
+	must(r, client.WritePrivateJSON(filepath.Join(run, logsDir, labelFile), adopter(r).label))
+	leaveRecord(r, run, otherBoot, age)
+}
+
+func thisProcess(tb testing.TB) platform.Process {
+	p, err := platform.InspectProcess(os.Getpid())
+	must(tb, err)
+	return p
+}
+
+// adopter returns a server that does not listen, so that a test can say when it adopts.
+func adopter(r *rig) *server {
+	s, err := newServer(r.cfg, func() {})
+	must(r, err)
+	s.label = s.newLabel()
+	return s
+}
+
+// Covers R4683.
+func TestAdapterSendsAnAbandonedLog(t *testing.T) {
+	r := newRig(t).withRelay(testToken)
+	run := otherBoot.subdir(r.cfg.Dir)
+	abandon(r, run, 11*time.Minute)
+	r.run()
+	r.expect("tool.requested", `"s1"`)
+	poll.Until(t, "no subdirectory", func() bool {
+		entries, _ := os.ReadDir(filepath.Dir(run))
+		return len(entries) == 0
+	})
+}
+
+// Covers R4683.
+func TestOneOfSeveralAdoptersGetsALog(t *testing.T) {
+	r := newRig(t)
+	abandon(r, r.cfg.Dir, 9*time.Minute)
+	must(t, makeDir(filepath.Join(r.cfg.Dir, placesDir)))
+	if claimed, err := adopter(r).claim(r.cfg.Dir, time.Now()); claimed != "" || err != nil {
+		t.Fatalf("a held log is claimed: %q, %v", claimed, err)
+	}
+	var adopting sync.WaitGroup
+	for range 8 {
+		s := adopter(r)
+		adopting.Go(func() {
+			if _, err := s.claim(r.cfg.Dir, time.Now().Add(2*time.Minute)); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	adopting.Wait()
+	if claimed, _ := filepath.Glob(filepath.Join(r.cfg.Dir, placesDir, "*")); len(claimed) != 1 {
+		t.Errorf("claimed: %q", claimed)
+	}
+}
+
+// Covers R4683, R4685.
+func TestAdoptedLogOutlastsAnOutageAndEndsKilledSessions(t *testing.T) {
+	for name, c := range map[string]struct {
+		otherHost, resumed bool
+		ends               int
+	}{"a reboot": {ends: 1}, "another host": {otherHost: true}, "resumed since": {resumed: true}} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			abandon(r, otherBoot.subdir(r.cfg.Dir), time.Hour)
+			s := adopter(r)
+			if c.otherHost {
+				s.label.Host += "2"
+			}
+			if c.resumed {
+				box, err := outbox.Open(outbox.Config{Dir: t.TempDir(), Relay: s.relay})
+				must(t, err)
+				defer func() { must(t, box.Close(t.Context())) }()
+				_, err = box.Append(outbox.Event{Type: "session.started", Session: "s1"})
+				must(t, err)
+				s.workers[testTool] = &worker{box: box}
+			}
+			for range 2 {
+				s.adoptAll(t.Context())
+				left, _ := filepath.Glob(filepath.Join(r.cfg.Dir, placesDir, "*"))
+				if len(left) != 1 {
+					t.Fatalf("subdirectories: %q", left)
+				}
+				setAge(t, left[0], time.Hour)
+			}
+			var log []byte
+			segments, _ := filepath.Glob(filepath.Join(r.cfg.Dir, placesDir, "adopted*", logsDir, testTool, "*.ndjson"))
+			for _, path := range segments {
+				text, err := os.ReadFile(path)
+				must(t, err)
+				log = append(log, text...)
+			}
+			if text := string(log); strings.Count(text, `"tool.requested"`) != 1 || strings.Count(text, `"session.ended"`) != c.ends {
+				t.Errorf("the log has:\n%s", text)
+			}
+		})
+	}
+}
+
+// Covers R4684.
+func TestLogWaitsForAnAdapterOfItsRelay(t *testing.T) {
+	for name, change := range map[string]func(*Config){
+		"relay": func(c *Config) { c.URL += "/other" },
+		"token": func(c *Config) { c.Token = "from-a-flag" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			run := otherBoot.subdir(r.cfg.Dir)
+			abandon(r, run, time.Hour)
+			change(&r.cfg)
+			for _, age := range []time.Duration{time.Hour, maxAbandoned + time.Hour} {
+				claimed, err := adopter(r).claim(run, time.Now().Add(age))
+				if claimed != "" || err != nil || exists(run) != (age < maxAbandoned) {
+					t.Errorf("after %s: claimed %q, error %v, exists %t", age, claimed, err, exists(run))
+				}
+			}
+		})
+	}
+}
