@@ -3,9 +3,9 @@
 // delegations, commands, failures, restarts and gaps.
 //
 // It relates events as AEP 0.1 defines: by `run` and `step`, by a tool's call
-// ID, by `subject` (attention) and by `cause` (tools without a call ID,
-// acknowledgements). A span is a node with a start and an end. Only Fetch and
-// Read do I/O; they fill a Builder from a relay or a file.
+// ID, by `subject` (attention, subagents) and by `cause` (tools without a call
+// ID, subagents, acknowledgements). A span is a node with a start and an end.
+// Only Fetch and Read do I/O; they fill a Builder from a relay or a file.
 //
 //   - TIMELINE-1: the timeline does not depend on the order in which events with a
 //     position were added, nor on events added twice: they are sorted by
@@ -17,7 +17,7 @@
 //     completes. A second end becomes an event inside the span. The pieces of a
 //     streamed reply and its whole text are one span.
 //   - TIMELINE-3: a span without an end is open, or unended once its parent has
-//     ended.
+//     ended. A subagent with a run of its own goes by that run instead.
 //   - TIMELINE-4: a missing seq is shown as a gap, a new epoch as a restart.
 //     Gaps are inferred from the events, and marked if the relay announced
 //     them.

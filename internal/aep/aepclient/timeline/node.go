@@ -81,6 +81,8 @@ type Node struct {
 	ended bool
 	rows  []render.Row // of any question
 	call  *Node        // the tool call that a question is about
+
+	ownRun *Node // the latest run that a delegation has caused
 }
 
 // Timeline is what happened in one session.

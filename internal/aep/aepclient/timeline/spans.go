@@ -24,6 +24,9 @@ func (w *treeBuilder) run(i *item) {
 		default:
 			w.begin(n, i)
 		}
+		if subagent := w.delegated[i.cause]; subagent != nil && i.cause != "" {
+			subagent.ownRun = n
+		}
 		return
 	}
 	if n == nil {
@@ -195,9 +198,16 @@ func (w *treeBuilder) resolved(n *Node, i *item) {
 	w.endOnce(n, &named, StatusResolved)
 }
 
-// delegation adds the start or end of another agent's work.
+// delegationKey names a subagent: by data.child within a run, or else by the
+// subject, which is the adapter's way and holds across runs.
+type delegationKey struct{ run, child, subject string }
+
+// delegation adds the start or end of another agent's work (R4660).
 func (w *treeBuilder) delegation(i *item) {
-	key := [2]string{i.run, i.key}
+	key := delegationKey{run: i.run, child: i.key}
+	if i.key == "" && i.subject != "" {
+		key = delegationKey{subject: i.subject}
+	}
 	n := w.delegations[key]
 	if i.typ == "delegation.subagent.started" {
 		switch {
@@ -207,7 +217,11 @@ func (w *treeBuilder) delegation(i *item) {
 			w.begin(n, i)
 		}
 		w.delegations[key] = n
+		w.delegated[i.id] = n
 		return
+	}
+	if cause := w.delegated[i.cause]; cause != nil && i.cause != "" && i.key == "" && !cause.ended {
+		n = cause
 	}
 	if n == nil {
 		n = w.unseen(w.parent(i), KindDelegation, i.name, i)

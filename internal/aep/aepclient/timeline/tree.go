@@ -20,7 +20,8 @@ type treeBuilder struct {
 	tools       map[string]*Node // by the id of the request
 	attention   map[string]*Node // by the id of the request
 	commands    map[string]*Node
-	delegations map[[2]string]*Node // run, key
+	delegations map[delegationKey]*Node
+	delegated   map[string]*Node // by the id of the start
 	drafts      map[draftKey]*draft
 	keepPieces  bool
 
@@ -34,7 +35,7 @@ func newTreeBuilder(b *Builder) *treeBuilder {
 		root: &Node{}, gaps: b.gaps,
 		runs: map[string]*Node{}, steps: map[string]map[string]*Node{}, calls: map[[2]string]*Node{},
 		waiting: map[[2]string][]*Node{}, tools: map[string]*Node{}, attention: map[string]*Node{},
-		commands: map[string]*Node{}, delegations: map[[2]string]*Node{},
+		commands: map[string]*Node{}, delegations: map[delegationKey]*Node{}, delegated: map[string]*Node{},
 		drafts: map[draftKey]*draft{}, keepPieces: b.KeepPieces,
 	}
 }
@@ -247,6 +248,10 @@ func (w *treeBuilder) finish() *Timeline {
 
 func (w *treeBuilder) settle(parent *Node, over bool) {
 	for _, n := range parent.Children {
+		over := over
+		if n.ownRun != nil { // the subagent has outlived the run that started it
+			over = w.t.Ended || n.ownRun.ended
+		}
 		if n.Status == StatusOpen && over {
 			n.Status = StatusUnended
 		}

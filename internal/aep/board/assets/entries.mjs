@@ -30,6 +30,7 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
  * @property {string} [how] its state or result
  * @property {"open" | "held" | "good" | "bad"} [tone]
  * @property {string} [child] a subagent's own session
+ * @property {string} [ownRun] the latest run that a subagent has caused
  * @property {Ending} [ending] a question's
  * @property {Entry[]} [asked] a call's questions
  * @property {AgentEvent} [end] a call's or a subagent's
@@ -43,6 +44,7 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
  * @property {Entry[]} entries
  * @property {Map<string, Entry>} started by the key of entryOf
  * @property {Map<string | undefined, Entry>} calls by the ID of their request, and of each of their questions
+ * @property {Map<string | undefined, Entry>} subagents by the ID of their start, until they end
  * @property {Map<string, Entry>} unended the latest call with each `call_id`, until it ends
  * @property {Map<string, Draft>} drafts
  * @property {Entry} [reply] the latest
@@ -111,6 +113,13 @@ function took({ data }) {
 	return ms < 1000 ? `${Math.round(ms)} ms` : span(ms);
 }
 
+/** Returns what `data.child` calls a subagent. The adapter sends a subject instead (R4660). @param {AgentEvent} event */
+function childKey({ data = {} }) {
+	const { session, run, agent } = record(data.child);
+	const parts = [session, run, agent].map(text);
+	return parts.some(Boolean) ? keyOf(...parts) : "";
+}
+
 /** Returns the entry that an event would start, and the key by which later events find it. @param {AgentEvent} event @returns {[Entry, string]} */
 function entryOf(event) {
 	const { type, run, data = {} } = event;
@@ -122,7 +131,7 @@ function entryOf(event) {
 	if (type.startsWith("delegation.subagent.")) {
 		const child = record(data.child);
 		const what = joined("Subagent", text(data.agent_type) || meaningful(text(child.agent)));
-		const key = keyOf("subagent", text(child.session), text(child.run), text(child.agent));
+		const key = keyOf("subagent", childKey(event), childKey(event) ? "" : event.subject);
 		return [{ event, kind: "subagent", what, detail: prose(data.role), child: text(child.session) }, key];
 	}
 	if (type === "attention.requested") {
@@ -196,7 +205,7 @@ function addQuestion({ entries, started, calls }, entry, key) {
 }
 
 /** Adds the start or the end of a call or a subagent. @param {Folding} folding @param {Entry} entry @param {string} key */
-function addStep({ entries, started, calls, unended, changed, isPaused }, entry, key) {
+function addStep({ entries, started, calls, subagents, unended, changed, isPaused }, entry, key) {
 	const { event } = entry;
 	const callID = entry.kind === "tool" ? text(record(event.data?.tool).call_id) : "";
 	if (/\.(requested|started)$/.test(event.type)) {
@@ -204,16 +213,18 @@ function addStep({ entries, started, calls, unended, changed, isPaused }, entry,
 		started.set(key, entry);
 		if (callID) unended.set(callID, entry);
 		if (entry.kind === "tool") calls.set(event.id, Object.assign(entry, { asked: [], isHeld: isPaused }));
+		else subagents.set(event.id, entry);
 		return;
 	}
-	const call = entry.kind === "tool" ? calls.get(event.cause) : undefined;
+	const cause = childKey(event) ? undefined : (entry.kind === "tool" ? calls : subagents).get(event.cause);
 	// A tool in a chat's page gives its result in the next run, whose worker does not know the request's ID (R4623).
 	const earlier = unended.get(callID);
 	const isContinued = earlier?.isOver && !earlier.end && earlier.what === entry.what;
-	const first = (call && !call.end ? call : started.get(key)) ?? (isContinued ? earlier : entry);
+	const first = (cause && !cause.end ? cause : started.get(key)) ?? (isContinued ? earlier : entry);
 	if (first === earlier) unended.delete(callID);
 	if (first === entry) entries.push(entry);
 	if (first === started.get(key)) started.delete(key);
+	subagents.delete(first.event.id);
 	first.end = event;
 	changed.add(first);
 }
@@ -232,7 +243,7 @@ function addReply(folding, entry) {
 
 /** Adds any other entry. @param {Folding} folding @param {Entry} entry @param {AgentEvent | undefined} previous */
 function addNote(folding, entry, previous) {
-	const { entries, started, calls, reply } = folding;
+	const { entries, started, calls, subagents, reply } = folding;
 	const { event } = entry;
 	const phase = phaseOf(event);
 	const isRepeat = event.type === "run.finished" && reply?.event.run === event.run && reply?.said?.endsWith(entry.said ?? "");
@@ -250,18 +261,22 @@ function addNote(folding, entry, previous) {
 		}
 		folding.isPaused = false;
 	}
+	const subagent = event.type === "run.started" && subagents.get(event.cause);
+	if (subagent) touch(folding, Object.assign(subagent, { ownRun: event.run, isOver: false }));
 	if (/^(run\.(finished|failed|cancelled)|session\.ended)$/.test(event.type)) {
-		for (const open of started.values()) if (!open.isOver) touch(folding, open);
+		const unfinished = [...started.values(), ...subagents.values()];
+		for (const open of unfinished) if (!open.isOver) touch(folding, open);
 		touchDrafts(folding);
-		abandon(started, event);
+		abandon(unfinished, event);
 		interruptDrafts(folding.drafts, event);
 	}
 }
 
-/** Ends what the end of a run or session leaves open. Subagents can outlive their run. @param {Map<string, Entry>} started @param {AgentEvent} end */
-function abandon(started, end) {
-	for (const entry of started.values()) {
-		entry.isOver ||= end.type === "session.ended" || (entry.event.run === end.run && entry.kind !== "subagent");
+/** Ends what the end of a run or session leaves open. Subagents can outlive the run that started them. @param {Entry[]} unfinished @param {AgentEvent} end */
+function abandon(unfinished, end) {
+	for (const entry of unfinished) {
+		const isOfRun = entry.kind === "subagent" ? !!end.run && entry.ownRun === end.run : entry.event.run === end.run;
+		entry.isOver ||= end.type === "session.ended" || isOfRun;
 		if (entry.isOver && entry.tone === "open") Object.assign(entry, { tone: undefined, how: "no answer" });
 	}
 }
@@ -302,7 +317,7 @@ function addEvent(folding, event) {
 }
 
 /** @param {boolean} showsDebug @returns {Folding} */
-export const newFolding = (showsDebug) => ({ showsDebug, entries: [], started: new Map(), calls: new Map(), unended: new Map(), drafts: new Map(), changed: new Set() });
+export const newFolding = (showsDebug) => ({ showsDebug, entries: [], started: new Map(), calls: new Map(), subagents: new Map(), unended: new Map(), drafts: new Map(), changed: new Set() });
 
 /** Adds the next events, and returns the entries that they may have changed. @param {Folding} folding @param {AgentEvent[]} events oldest first */
 export function foldOn(folding, events) {
@@ -317,4 +332,17 @@ export function fold(events, showsDebug = false) {
 	const folding = newFolding(showsDebug);
 	foldOn(folding, events);
 	return folding.entries;
+}
+
+/**
+ * Returns the run that stops a subagent which is still at work, if there is one (R4662).
+ * The adapter refuses the run that started it once another turn has followed.
+ * @param {Entry[]} entries @param {boolean} isCodingTool
+ */
+export function runToStop(entries, isCodingTool) {
+	const open = entries.findLast(({ kind, tone }) => kind === "subagent" && tone === "open");
+	if (!open || open.ownRun) return open?.ownRun;
+	const isTurn = (/** @type {Entry} */ { event }) => event.type === "run.started" && event.data?.trigger !== "agent";
+	const turn = isCodingTool ? entries.findLast(isTurn) : undefined;
+	return (turn ?? open).event.run;
 }

@@ -2,6 +2,7 @@
 
 import { newCommand, problemOf, sendCommand } from "./commands.mjs";
 import { find, setText } from "./dom.mjs";
+import { runToStop } from "./entries.mjs";
 import { repaint } from "./paint.mjs";
 import { codingTools, isForOthers, relay } from "./rows.mjs";
 import { aimStop, isLateStop } from "./stopguard.mjs";
@@ -61,8 +62,7 @@ export function showSteering(row, entries) {
 	setText(find("#steer-owner"), accepted.length < declared.length ? `This session belongs to ${row?.owner}. You may stop or pause it, but not resume, answer or instruct it.` : "");
 	const toggle = row?.paused ? "control.resume" : "control.pause";
 	const say = sayType(row);
-	// Naming the run of a subagent that has outlived it stops that subagent.
-	const run = row?.run ?? entries.findLast(({ kind, tone }) => kind === "subagent" && tone === "open")?.event.run;
+	const run = row?.run ?? runToStop(entries, codingTools.has(row?.agent ?? ""));
 	// The adapter cannot end a coding tool's session (R2168).
 	const mayEnd = !!row && row.state !== "idle" && !codingTools.has(row.agent);
 	const mayStop = accepted.includes("control.cancel") && (!!run || mayEnd);
