@@ -9,6 +9,7 @@ import { nameOf } from "./names.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { isMine, now, stateOf } from "./rows.mjs";
 import { listed } from "./pairs.mjs";
+import { isAimedAt } from "./steady.mjs";
 import { spending } from "./usage.mjs";
 import { keyOf, placeKey } from "./wire.mjs";
 import { age, capital, count, fleetName, joined, number, ownerOf } from "./words.mjs";
@@ -25,6 +26,7 @@ const moreGroups = 24;
 const minute = 60_000;
 
 const search = /** @type {HTMLInputElement} */ (find("#search"));
+const projects = find("#groups");
 /** @type {WeakMap<Row, string>} */
 const searchTexts = new WeakMap();
 let onlyState = "";
@@ -63,7 +65,7 @@ function searchText(row) {
 	return all;
 }
 
-/** Groups rows by project, with the user's own apart. A group stands where its first row would. @param {Row[]} all @returns {Group[]} */
+/** Groups rows by project, with the user's own apart. A group stands where its most recent row would. @param {Row[]} all @returns {Group[]} */
 function grouped(all) {
 	/** @type {Map<string, Group>} */
 	const groups = new Map();
@@ -76,7 +78,19 @@ function grouped(all) {
 		group.rows.push(row);
 		groups.set(key, group);
 	}
+	for (const group of groups.values()) group.rows.sort((a, b) => Number(a.state === "ended") - Number(b.state === "ended"));
 	return [...groups.values()];
+}
+
+/**
+ * Keeps the order on the screen while the user aims at a project's row (R4663). What is new comes last.
+ * @template T @param {HTMLElement} list @param {T[]} items @param {(item: T) => string} key
+ */
+function steadied(list, items, key) {
+	if (!projects.contains(list) || !isAimedAt(projects)) return items;
+	const places = new Map(children(list).map((child, i) => [child.dataset.key, i]));
+	const placeOf = (/** @type {T} */ item) => places.get(key(item)) ?? places.size;
+	return items.toSorted((a, b) => placeOf(a) - placeOf(b));
 }
 
 /** @param {Row[]} all @param {string} state */
@@ -87,13 +101,13 @@ export function showFleet() {
 	const terms = search.value.toLowerCase().split(/\s+/).filter(Boolean);
 	const matches = (/** @type {Row} */ row) => (!onlyState || stateOf(row) === onlyState) && terms.every((term) => searchText(row).includes(term));
 	const found = all.filter(matches);
-	const groups = grouped(found);
+	const groups = steadied(projects, grouped(found), (group) => group.key);
 	showStates(all);
 	const sessions = count(all.length, "session");
 	setText(find("#fleet-count"), found.length < all.length ? `${number(found.length)} of ${sessions}` : sessions);
 	setText(find("#no-match"), found.length || !all.length ? "" : "No current session matches.");
 	const share = found.length <= rowBudget ? rowBudget : Math.max(Math.floor(rowBudget / groups.length), fewestRows);
-	renderList(find("#groups"), "group", groups.slice(0, groupLimit), (group) => group.key, (element, group) => showGroup(element, group, share));
+	renderList(projects, "group", groups.slice(0, groupLimit), (group) => group.key, (element, group) => showGroup(element, group, share));
 	find("#groups-more").hidden = groups.length <= groupLimit;
 	setText(find("#groups-more"), `Show more projects (${number(Math.max(groups.length - groupLimit, 0))})`);
 	const days = [...earlierDays(matches, terms.length > 0)].map(([title, members]) => ({ key: title, title, rows: ordered(members) }));
@@ -122,14 +136,15 @@ function showGroup(element, group, share) {
 	if (!isDay) element.dataset.project = group.project;
 	setText(find("h3", element), group.title);
 	setText(find(".counts", element), joined(count(group.rows.length, "session"), waiting ? `${number(waiting)} waiting` : active && `${number(active)} active`));
-	renderList(find("ul", element), "row", group.rows.slice(0, limit), placeKey, (item, row) => showRow(item, row, isDay));
+	const list = find("ul", element);
+	renderList(list, "row", steadied(list, group.rows, placeKey).slice(0, limit), placeKey, (item, row) => showRow(item, row, isDay));
 	const more = find(".more", element);
 	more.hidden = group.rows.length <= limit;
 	setText(more, `Show more (${number(Math.max(group.rows.length - limit, 0))})`);
 	more.onclick = () => {
 		element.dataset.extra = String(limit - share + moreRows);
 		paintNow();
-		children(find("ul", element))[limit]?.querySelector("a")?.focus();
+		children(list)[limit]?.querySelector("a")?.focus();
 	};
 }
 
@@ -170,5 +185,5 @@ find("#groups-more").onclick = () => {
 	const first = groupLimit;
 	groupLimit += moreGroups;
 	paintNow();
-	children(find("#groups"))[first]?.querySelector("a")?.focus();
+	children(projects)[first]?.querySelector("a")?.focus();
 };

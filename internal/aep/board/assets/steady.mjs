@@ -16,6 +16,8 @@ const settledAt = new WeakMap();
 /** @type {{x: number, y: number, at: number} | undefined} */
 let mouse;
 let touchedAt = -Infinity;
+/** @type {EventTarget | null} */
+let touched = null;
 let liftedAt = -Infinity; // the last press or scroll; Infinity during a press
 let pressedAt = 0; // 0 between presses: a screen reader may click without one
 
@@ -43,6 +45,14 @@ export function isHeld(card) {
 	if (performance.now() - touchedAt < touchHold) return true;
 	if (!mouse || performance.now() - mouse.at > mouseHold) return false;
 	return mouse.x >= all.left && mouse.x <= all.right && mouse.y >= top && mouse.y <= all.bottom;
+}
+
+/** Reports whether the mouse is over an element, or a finger has just been. @param {Element} element */
+export function isAimedAt(element) {
+	if (performance.now() - touchedAt < touchHold) return touched instanceof Node && element.contains(touched);
+	if (!mouse || performance.now() - mouse.at > mouseHold) return false;
+	const { left, right, top, bottom } = element.getBoundingClientRect();
+	return mouse.x >= left && mouse.x < right && mouse.y >= top && mouse.y < bottom;
 }
 
 /** Reports whether a card's buttons can be pressed without scrolling. @param {Element} card */
@@ -81,6 +91,7 @@ export function steadily(draw) {
 function track(event) {
 	if (event.pointerType === "mouse") mouse = { x: event.clientX, y: event.clientY, at: performance.now() };
 	else touchedAt = performance.now();
+	if (event.pointerType !== "mouse") touched = event.target;
 	if (event.type === "pointerdown") pressedAt = performance.now();
 }
 addEventListener("pointerdown", track);

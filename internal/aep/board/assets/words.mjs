@@ -56,8 +56,8 @@ export function age(time) {
 	return Number.isNaN(then) ? "" : span(now() - then);
 }
 
-/** Turns a code such as "api_error_400" into words. "unknown" says nothing. @param {unknown} code */
-export const reasonWords = (code) => (code === "unknown" ? "" : text(code).replaceAll("_", " ").replace(/\bapi\b/, "API"));
+/** Turns a code such as "api_error_400" into words. "unknown" and "error" say nothing. @param {unknown} code */
+export const reasonWords = (code) => (code === "unknown" || code === "error" ? "" : text(code).replaceAll("_", " ").replace(/\bapi\b/, "API"));
 
 /** Says why a run failed, with as much as its capture level has left. @param {AgentEvent} event */
 export function causeOf({ data = {} }) {

@@ -144,7 +144,8 @@ func TestBoard(t *testing.T) {
 	run("sessionIsSteered", access)
 	run("runsEndInTheInbox", access)
 	run("clearAllTakesStoppedRuns", access)
-	run("rowsNameTheirPerson", access) // R4383
+	run("rowsNameTheirPerson", access)   // R4383
+	run("endedSessionsComeLast", access) // R4663
 	run("wordsBelongToTheirCall", access)
 	run("aClientsQuestionHasItsRun", access)
 	run("proxyIsNotTheRelay", access)

@@ -173,3 +173,25 @@ export async function aLaptopSleeps() {
 	await press(button(page, "Dismiss"));
 	await until(() => page.evaluate(() => localStorage.length === 0));
 }
+
+// Covers R2165 and R4663.
+export async function endedSessionsComeLast() {
+	const agent = await connect();
+	const [a, b] = ["a", "b", "c"].map((name) => agent.start(name));
+	await agent.flush();
+	const page = await openBoard();
+	const shown = async () => (await order(page, "session")).join(" ");
+	await until(async () => (await shown()) === "a b c");
+	a.emit("session.ended");
+	await until(async () => (await shown()) === "b c a");
+
+	await page.setViewportSize({ width: 1400, height: 900 }); // so that the inbox is beside the list
+	await row(page, "b").hover();
+	b.emit("run.failed", { reason: "error" });
+	b.emit("session.ended");
+	await awaitText(row(page, "b"), "Ended");
+	assert.equal(await shown(), "b c a");
+	assert.equal(await row(page, "b").locator(".failure").innerText(), "Last run failed");
+	await page.mouse.move(0, 0);
+	await until(async () => (await shown()) === "c a b");
+}
