@@ -3,6 +3,7 @@ package adaptercmd
 import (
 	"errors"
 	"io"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -44,6 +45,7 @@ func TestHookReadsAllOfAnOversizedPayload(t *testing.T) {
 				t.Error("two goroutines read the payload at once")
 			}
 			defer readers.Add(-1)
+			runtime.Gosched() // gives a second reader its chance
 			return rest.Read(p)
 		}), variables, "adapter", "hook", tool)
 		if o.Code != cmdline.ExitOK || o.Stdout != "" || o.Stderr == "" || strings.Contains(o.Stderr, "panic") || rest.Len() > 0 {
