@@ -139,7 +139,7 @@ func actOnHost(m *upstream.Manager, host string, do func(*upstream.Manager, stri
 		return "", report.RefusedError("This relay follows no firehose hosts (FIREHOSE_UPSTREAMS).")
 	}
 	if _, _, err := upstream.ParseUpstream(host); err != nil {
-		// The outcome is logged, and err would quote a pasted URL with its password.
+		// The outcome is logged, and err would quote a pasted URL, perhaps with a token in its query.
 		return "", report.RefusedError("That is not a valid host name. Enter NAME, wss://NAME or ws://localhost:PORT, without a user or a path. " +
 			"NAME is a domain name with a dot, and has no port.")
 	}

@@ -15,7 +15,11 @@ import (
 // ErrBadHostname.
 func ParseUpstream(text string) (hostname string, noSSL bool, err error) {
 	bad := func(why string) (string, bool, error) {
-		return "", false, fmt.Errorf("%w: %.100q: %s", ErrBadHostname, text, why)
+		shown := text
+		if at := strings.LastIndexByte(text, '@'); at >= 0 { // what is before it may be a password
+			shown = "..." + text[at:]
+		}
+		return "", false, fmt.Errorf("%w: %.100q: %s", ErrBadHostname, shown, why)
 	}
 	name := strings.ToLower(text)
 	if scheme, rest, found := strings.Cut(name, "://"); found {

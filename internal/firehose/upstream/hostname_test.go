@@ -166,3 +166,12 @@ func TestEffective(t *testing.T) {
 	f("takendown", "", false, "takendown")
 	f("takendown", "deleted", false, "takendown")
 }
+
+func TestParseUpstreamQuotesNoPassword(t *testing.T) {
+	for _, text := range []string{"wss://me:secret@pds.example.com", "https://me:secret@pds.example.com", "me:a@secret@pds.example.com", "secret://@pds.example.com"} {
+		_, _, err := ParseUpstream(text)
+		if err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), "pds.example.com") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
