@@ -93,8 +93,7 @@ func (a *app) runToCancel(ctx context.Context, cmd *cli.Command, s sessions.Sess
 	if _, found, err := sessions.FetchLastEvent(ctx, relay, s, `{"type":"delegation.subagent.started"}`); !found {
 		return "", err
 	}
-	last, _, err := sessions.FetchLastEvent(ctx, relay, s, `{"type":"run.started"}`)
-	return last.Run, err
+	return sessions.FetchLastRun(ctx, relay, s)
 }
 
 // withOpenRun addresses a cancel to the run that runToCancel chooses.

@@ -160,6 +160,27 @@ func TestCancelReachesSubagentsThatOutliveTheirRun(t *testing.T) {
 	s.got("cd1", 2, `"run":"r-cd1"`)
 }
 
+// Covers R4700.
+func TestCancelNamesTheLatestTurnOfACodingTool(t *testing.T) {
+	s := newSteering(t)
+	emit := func(typ, members string) {
+		s.seq++
+		s.publish(fmt.Sprintf(`{"aep":"0.1","id":"e%d","seq":%[1]d,"type":%q,"session":"cd1","time":"2026-01-01T00:00:00Z",`+
+			`"source":"aep://laptop/agent/claude-code","agent":"claude-code",%s}`, s.seq, typ, members))
+	}
+	emit("delegation.subagent.started", `"subject":"child"`)
+	emit("run.finished", `"run":"r-cd1"`)
+	emit("run.started", `"run":"turn","data":{"trigger":"user"}`)
+	emit("run.finished", `"run":"turn"`)
+	for n, members := range []string{`"data":{"trigger":"agent"}`, `"cause":"e1004","capture":"none"`} {
+		run := fmt.Sprintf(`"run":"own%d"`, n)
+		emit("run.started", run+","+members)
+		emit("run.finished", run)
+		s.run("control cancel --session cd1", cmdline.ExitOK, "^accepted\n$", "")
+		s.got("cd1", n+1, `"run":"turn"`)
+	}
+}
+
 func TestControlSay(t *testing.T) {
 	s := newSteering(t)
 	s.run("control say --session ab1 hello", cmdline.ExitOK, "^accepted\n$", "^$")

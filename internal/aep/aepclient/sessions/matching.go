@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
@@ -121,17 +122,51 @@ func (m *matcher) matchRow(s Session) (matches, decided bool) {
 // FetchLastEvent returns the envelope of a session's last event that matches a filter, from
 // its buffer or the history.
 func FetchLastEvent(ctx context.Context, r *client.Relay, s Session, filter string) (e render.Event, found bool, err error) {
-	query := url.Values{"session": {s.Name}, "fleet": {cmp.Or(s.Fleet, "default")}, "filter": {filter}, "last": {"1"}, "capture": {"none"}}
+	events, err := fetchLast(ctx, r, s, filter, 1, "none")
+	if len(events) > 0 {
+		e, found = render.Parse(events[0])
+	}
+	return e, found, err
+}
+
+// searchedRuns is a turn and a run for each subagent that the adapter can follow.
+const searchedRuns = 257
+
+// FetchLastRun returns the ID of a session's latest run, or "". For a coding tool it passes
+// over the runs of subagents, which the adapter refuses once they have ended (R4700).
+func FetchLastRun(ctx context.Context, r *client.Relay, s Session) (string, error) {
+	const filter = `{"type":"run.started"}`
+	if slices.Contains(codingTools, s.Agent) {
+		events, err := fetchLast(ctx, r, s, filter, searchedRuns, "metadata")
+		if err != nil {
+			return "", err
+		}
+		for _, text := range slices.Backward(events) {
+			if e, ok := render.Parse(text); ok && !startsSubagentRun(e) {
+				return e.Run, nil
+			}
+		}
+	}
+	last, _, err := FetchLastEvent(ctx, r, s, filter)
+	return last.Run, err
+}
+
+// startsSubagentRun goes by the cause if the capture level hides the trigger (R2003).
+func startsSubagentRun(e render.Event) bool {
+	trigger := e.Data.Text("trigger")
+	return trigger == "agent" || (trigger == "" && e.Cause != "")
+}
+
+// fetchLast returns up to n of a session's last events that match a filter, oldest first.
+func fetchLast(ctx context.Context, r *client.Relay, s Session, filter string, n int, capture string) ([]json.RawMessage, error) {
+	query := url.Values{"session": {s.Name}, "fleet": {cmp.Or(s.Fleet, "default")}, "filter": {filter}, "last": {strconv.Itoa(n)}, "capture": {capture}}
 	body, err := ask(ctx, r, http.MethodGet, "/sessions/events", query, noRoute)
 	if err != nil {
-		return e, false, err
+		return nil, err
 	}
 	var page struct{ Events []json.RawMessage }
 	if json.Unmarshal(body, &page) != nil || page.Events == nil {
-		return e, false, fmt.Errorf("%s did not answer with a list of events: is this a Sluice relay?", r)
+		return nil, fmt.Errorf("%s did not answer with a list of events: is this a Sluice relay?", r)
 	}
-	if len(page.Events) > 0 {
-		e, found = render.Parse(page.Events[0])
-	}
-	return e, found, nil
+	return page.Events, nil
 }
