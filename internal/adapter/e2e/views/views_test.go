@@ -73,8 +73,8 @@ func startsStep(t *testing.T, text json.RawMessage) bool {
 }
 
 // play sends hooks such as "Stop" and "SubagentStart:a" for the session "s".
-func play(t *testing.T, tool, script string) *publisher {
-	p := newPublisher(t, tool, "metadata")
+func play(t *testing.T, tool, capture, script string) *publisher {
+	p := newPublisher(t, tool, capture)
 	for step := range strings.FieldsSeq("SessionStart UserPromptSubmit " + script) {
 		hook, subagent, _ := strings.Cut(step, ":")
 		members := ""
@@ -105,7 +105,7 @@ func TestSubagentsSideBySide(t *testing.T) {
 	}
 	var publishers []*publisher
 	for _, c := range cases {
-		publishers = append(publishers, play(t, c.tool, "SubagentStart:a SubagentStart:b "+c.script))
+		publishers = append(publishers, play(t, c.tool, "metadata", "SubagentStart:a SubagentStart:b "+c.script))
 	}
 	for i, board := range atLastOnBoard(t, publishers) {
 		c := cases[i]
@@ -114,6 +114,30 @@ func TestSubagentsSideBySide(t *testing.T) {
 		}
 		if got := strings.Join(board.Steps, ", "); got != c.want {
 			t.Errorf("%s, %s: the board has %q, want %q", c.tool, c.script, got, c.want)
+		}
+	}
+}
+
+// Another publisher may give a subject to only one of the two events.
+//
+// Covers R4701.
+func TestSubagentWithOneSubject(t *testing.T) {
+	t.Parallel()
+	const event = `{"aep":"0.1","id":"e%d","seq":%[1]d,"type":"delegation.subagent.%s","session":"s","run":"r","agent":"x",` +
+		`"source":"aep://test/agent/x","time":"2026-01-01T00:00:00Z",%s"data":{"agent_type":"a"}}`
+	const subject = `"subject":"research",`
+	var sessions [][]json.RawMessage
+	for _, members := range [][2]string{{subject, ""}, {"", subject}} {
+		sessions = append(sessions, []json.RawMessage{
+			fmt.Appendf(nil, event, 0, "started", members[0]), fmt.Appendf(nil, event, 1, "stopped", members[1]),
+			fmt.Appendf(nil, event, 2, "started", members[0]), fmt.Appendf(nil, event, 3, "stopped", members[1]),
+		})
+	}
+	want := []string{"a finished", "a finished"}
+	for i, moments := range onBoard(t, sessions...) {
+		steps := inTimeline(timeline.New("s"), sessions[i]...)
+		if !slices.Equal(steps, want) || !slices.Equal(moments[3].Steps, want) {
+			t.Errorf("%s\n   board: %q\ntimeline: %q", sessions[i][0], moments[3].Steps, steps)
 		}
 	}
 }
@@ -132,13 +156,16 @@ func TestAdapterAcceptsTheRunThatStopNames(t *testing.T) {
 		{"UserPromptSubmit Stop", true},
 		{"UserPromptSubmit PreToolUse:b Stop SubagentStop:b", true},
 	}
+	captures := []string{"none", "metadata"}
 	var publishers []*publisher
 	for _, c := range cases {
-		publishers = append(publishers, play(t, "claude-code", "SubagentStart:a SubagentStart:b "+c.script))
+		for _, capture := range captures {
+			publishers = append(publishers, play(t, "claude-code", capture, "SubagentStart:a SubagentStart:b "+c.script))
+		}
 	}
 	const cancel = `{"id":"c","type":"control.cancel","agent":"ann","session":"s","run":%q,"data":{"scope":"run"}}`
 	for i, board := range atLastOnBoard(t, publishers) {
-		c, p := cases[i], publishers[i]
+		c, p := cases[i/len(captures)], publishers[i]
 		if (board.Stop != "") != c.wantStop {
 			t.Errorf("%s: Stop names the run %q", c.script, board.Stop)
 		}

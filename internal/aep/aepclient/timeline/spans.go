@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 )
@@ -218,16 +219,34 @@ func (w *treeBuilder) delegation(i *item) {
 		}
 		w.delegations[key] = n
 		w.delegated[i.id] = n
+		if key.subject != "" {
+			w.lastNamed[i.run] = n
+		}
 		return
 	}
 	if cause := w.delegated[i.cause]; cause != nil && i.cause != "" && i.key == "" && !cause.ended {
 		n = cause
+	}
+	if i.key == "" && (n == nil || n.ended) {
+		n = cmp.Or(w.halfNamed(i), n)
 	}
 	if n == nil {
 		n = w.unseen(w.parent(i), KindDelegation, i.name, i)
 		w.delegations[key] = n
 	}
 	w.endOnce(n, i, StatusFinished)
+}
+
+// halfNamed returns the open start of a subagent's end if only one of the two has a subject (R4701).
+func (w *treeBuilder) halfNamed(end *item) *Node {
+	n := w.lastNamed[end.run]
+	if end.subject != "" {
+		n = w.delegations[delegationKey{run: end.run}]
+	}
+	if n == nil || n.ended {
+		return nil
+	}
+	return n
 }
 
 // verdict adds an agent's response to a command.

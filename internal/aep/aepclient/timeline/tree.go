@@ -22,6 +22,7 @@ type treeBuilder struct {
 	commands    map[string]*Node
 	delegations map[delegationKey]*Node
 	delegated   map[string]*Node // by the id of the start
+	lastNamed   map[string]*Node // by run: the latest delegation that a subject names
 	drafts      map[draftKey]*draft
 	keepPieces  bool
 
@@ -36,7 +37,7 @@ func newTreeBuilder(b *Builder) *treeBuilder {
 		runs: map[string]*Node{}, steps: map[string]map[string]*Node{}, calls: map[[2]string]*Node{},
 		waiting: map[[2]string][]*Node{}, tools: map[string]*Node{}, attention: map[string]*Node{},
 		commands: map[string]*Node{}, delegations: map[delegationKey]*Node{}, delegated: map[string]*Node{},
-		drafts: map[draftKey]*draft{}, keepPieces: b.KeepPieces,
+		lastNamed: map[string]*Node{}, drafts: map[draftKey]*draft{}, keepPieces: b.KeepPieces,
 	}
 }
 

@@ -204,8 +204,15 @@ function addQuestion({ entries, started, calls }, entry, key) {
 	(call?.asked ?? entries).push(entry);
 }
 
+/** Returns the start of a subagent's end if only one of the two has a subject (R4701). @param {Folding} folding @param {Entry} entry */
+function halfNamed({ subagents }, { kind, event }) {
+	if (kind !== "subagent" || childKey(event)) return undefined;
+	return [...subagents.values()].findLast(({ event: start }) => !childKey(start) && start.run === event.run && !start.subject !== !event.subject);
+}
+
 /** Adds the start or the end of a call or a subagent. @param {Folding} folding @param {Entry} entry @param {string} key */
-function addStep({ entries, started, calls, subagents, unended, changed, isPaused }, entry, key) {
+function addStep(folding, entry, key) {
+	const { entries, started, calls, subagents, unended, changed, isPaused } = folding;
 	const { event } = entry;
 	const callID = entry.kind === "tool" ? text(record(event.data?.tool).call_id) : "";
 	if (/\.(requested|started)$/.test(event.type)) {
@@ -220,10 +227,11 @@ function addStep({ entries, started, calls, subagents, unended, changed, isPause
 	// A tool in a chat's page gives its result in the next run, whose worker does not know the request's ID (R4623).
 	const earlier = unended.get(callID);
 	const isContinued = earlier?.isOver && !earlier.end && earlier.what === entry.what;
-	const first = (cause && !cause.end ? cause : started.get(key)) ?? (isContinued ? earlier : entry);
+	const first = (cause && !cause.end ? cause : started.get(key)) ?? halfNamed(folding, entry) ?? (isContinued ? earlier : entry);
 	if (first === earlier) unended.delete(callID);
 	if (first === entry) entries.push(entry);
-	if (first === started.get(key)) started.delete(key);
+	const firstKey = first.kind === "subagent" ? entryOf(first.event)[1] : key;
+	if (first === started.get(firstKey)) started.delete(firstKey);
 	subagents.delete(first.event.id);
 	first.end = event;
 	changed.add(first);
@@ -334,6 +342,11 @@ export function fold(events, showsDebug = false) {
 	return folding.entries;
 }
 
+/** Reports whether an entry starts a run that is no subagent's. If the trigger is hidden, only a subagent's has a cause. @param {Entry} entry */
+function isTurn({ event: { type, cause, data } }) {
+	return type === "run.started" && (data?.trigger ? data.trigger !== "agent" : !cause);
+}
+
 /**
  * Returns the run that stops a subagent which is still at work, if there is one (R4662).
  * The adapter refuses the run that started it once another turn has followed.
@@ -342,7 +355,6 @@ export function fold(events, showsDebug = false) {
 export function runToStop(entries, isCodingTool) {
 	const open = entries.findLast(({ kind, tone }) => kind === "subagent" && tone === "open");
 	if (!open || open.ownRun) return open?.ownRun;
-	const isTurn = (/** @type {Entry} */ { event }) => event.type === "run.started" && event.data?.trigger !== "agent";
 	const turn = isCodingTool ? entries.findLast(isTurn) : undefined;
 	return (turn ?? open).event.run;
 }
