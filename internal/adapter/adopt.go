@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	logsDir        = "outbox"
-	labelFile      = "label.json" // in logsDir, so that it moves with the logs
-	sessionsSuffix = ".sessions.json"
+	logsDir          = "outbox"
+	labelFile        = "label.json" // in logsDir, so that it moves with the logs
+	sessionsSuffix   = ".sessions.json"
+	earlyUsageSuffix = ".waiting-usage.json"
 
 	adoptInterval = time.Minute
 	// adoptTimeout ends the sending of adopted logs before they look abandoned again.
@@ -52,6 +53,24 @@ func (s *server) writeLabel() error {
 		return err
 	}
 	return client.WritePrivateJSON(filepath.Join(logs, labelFile), s.label)
+}
+
+// leaveSubdir moves what this machine's last adapter has left in a subdirectory into the
+// state directory, so that a restart keeps the sessions and the order of events (R4705).
+func (s *server) leaveSubdir() {
+	own := here().subdir(s.cfg.Dir)
+	if s.runDir == own || !hasEvents(own) || hasEvents(s.runDir) {
+		return
+	}
+	logs := filepath.Join(s.runDir, logsDir)
+	if os.RemoveAll(logs) != nil || os.Rename(filepath.Join(own, logsDir), logs) != nil {
+		return // it is adopted like any other
+	}
+	for _, tool := range hooks.Tools() {
+		for _, name := range []string{tool.Name + sessionsSuffix, tool.Name + earlyUsageSuffix} {
+			_ = os.Rename(filepath.Join(own, name), filepath.Join(s.runDir, name)) // most tools have none
+		}
+	}
 }
 
 // adoptLogs sends the logs that nobody holds, now and once a minute, until ctx ends (R4683).
@@ -105,9 +124,10 @@ func (s *server) claim(run string, now time.Time) (claimed string, err error) {
 		return "", nil
 	}
 	logs := filepath.Join(run, logsDir)
-	theirs := label{Destination: s.label.Destination} // 1.4.0 writes none
+	ours := s.newLabel().Destination   // the saved token may have changed since the start
+	theirs := label{Destination: ours} // 1.4.0 writes none
 	_ = readJSON(filepath.Join(logs, labelFile), &theirs)
-	if !hasEvents(run) || theirs.Destination != s.label.Destination {
+	if !hasEvents(run) || theirs.Destination != ours {
 		return "", s.expire(run, now)
 	}
 	claimed, err = os.MkdirTemp(filepath.Join(s.cfg.Dir, placesDir), "adopted")

@@ -72,14 +72,12 @@ func Find(dir string) (Instance, error) {
 	unlock, err := platform.LockPath(dir, platform.Shared, 0)
 	switch {
 	case err == nil:
-		if left, _ := readRecord(dir); !left.isElsewhere() {
-			_ = platform.Remove(filepath.Join(dir, instanceFile)) // left by a crash
-		}
+		_ = platform.Remove(filepath.Join(dir, instanceFile)) // left by a crash
 		unlock()
 	case errors.Is(err, platform.ErrLocked):
 		err = readJSON(filepath.Join(dir, instanceFile), &in)
 	}
-	if in.isElsewhere() { // its successor here has yet to replace it
+	if in.isElsewhere() { // it has started since RunDir looked
 		in = Instance{}
 	}
 	if in.Address == "" && (err == nil || errors.Is(err, fs.ErrNotExist)) {
@@ -99,9 +97,6 @@ func lockDir(dir string) (run string, unlock func(), err error) {
 			return "", nil, err
 		}
 		if unlock, err := platform.LockPath(run, platform.Exclusive, 0); !errors.Is(err, platform.ErrLocked) {
-			if left, _ := readRecord(run); err == nil && left.isElsewhere() {
-				_ = platform.Remove(filepath.Join(run, instanceFile)) // with the lock, it would look alive
-			}
 			return run, unlock, err
 		}
 	}

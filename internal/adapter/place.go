@@ -32,6 +32,10 @@ var (
 	touchAfter  = time.Minute
 )
 
+// ErrNewSettings means that a detached adapter has stopped because the saved settings have
+// changed, as by "install" on another machine. The caller starts its successor.
+var ErrNewSettings = errors.New("the adapter's settings have changed")
+
 var errReplaced = errors.New("another adapter has taken over this one's directory, as after a long sleep: start it again")
 
 // place says where an adapter's address is valid. It is zero in 1.4.0 and earlier, and on
@@ -66,9 +70,11 @@ func RunDir(dir string) string {
 	if isLocked(own) {
 		return own // an adapter stays where it has started
 	}
-	in, touched := readRecord(dir)
 	// The lock is seen only within one kernel, where it also covers a paused container.
-	if in.isElsewhere() && (isLocked(dir) || isFresh(touched, diskTime(dir))) {
+	// It is read first: an adapter removes a stale record before it takes the lock.
+	locked := isLocked(dir)
+	in, touched := readRecord(dir)
+	if in.isElsewhere() && (locked || isFresh(touched, diskTime(dir))) {
 		return own
 	}
 	return dir
@@ -164,7 +170,8 @@ func (s *server) removeRecord() {
 }
 
 // keepRecord keeps the record fresh until ctx ends. If the run directory has gone to
-// another adapter, it stops this one and returns errReplaced (R4682).
+// another adapter, it stops this one and returns errReplaced (R4682). New
+// settings do the same with ErrNewSettings.
 func (s *server) keepRecord(ctx context.Context) (err error) {
 	touched := time.Now().Round(0) // the wall clock also runs while the machine sleeps
 	tick.Every(recordCheck, ctx.Done(), func() {
@@ -184,7 +191,23 @@ func (s *server) keepRecord(ctx context.Context) (err error) {
 			if err := touch(s.recordPath()); err != nil {
 				s.cfg.Log.Warn("cannot touch the adapter's record", "error", err)
 			}
+			if s.hasNewSettings() {
+				s.cfg.Log.Info("the saved settings have changed, so the adapter restarts")
+				err = ErrNewSettings
+				s.stop()
+			}
 		}
 	})
 	return err
+}
+
+// hasNewSettings reports whether a detached adapter's successor would have other settings (R4706).
+func (s *server) hasNewSettings() bool {
+	if !s.cfg.Detached || modified(filepath.Join(s.cfg.Dir, settingsFile)).IsZero() {
+		return false
+	}
+	saved, err := LoadSettings(s.cfg.Dir)
+	saved.UnpackInvitation()
+	saved.HookKey = s.given.HookKey // each load invents one if the file has none
+	return err == nil && saved.Validate() == nil && saved != s.given
 }

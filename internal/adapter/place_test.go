@@ -258,3 +258,75 @@ func TestLogWaitsForAnAdapterOfItsRelay(t *testing.T) {
 		})
 	}
 }
+
+// A stale record beside a new lock would send a second starter to a subdirectory.
+// Covers R4681.
+func TestStaleRecordGoesBeforeTheLockIsTaken(t *testing.T) {
+	dir := t.TempDir()
+	leaveRecord(t, dir, otherBoot, time.Hour)
+	if _, err := Find(dir); !errors.Is(err, ErrNotRunning) || exists(filepath.Join(dir, instanceFile)) {
+		t.Errorf("the record is still there, or Find fails: %v", err)
+	}
+}
+
+// Covers R4684.
+func TestAdapterWithAnEarlierTokenTakesNoLog(t *testing.T) {
+	r := newRig(t)
+	must(t, r.cfg.Save(r.cfg.Dir))
+	earlier := adopter(r)
+	r.cfg.Token = "of-the-next-login"
+	run := otherBoot.subdir(r.cfg.Dir)
+	abandon(r, run, time.Hour)
+	if claimed, err := earlier.claim(run, time.Now()); claimed != "" || err != nil {
+		t.Errorf("claimed %q, error %v", claimed, err)
+	}
+}
+
+// Covers R4705.
+func TestRestartBringsTheSubdirectoryAlong(t *testing.T) {
+	r := newRig(t)
+	leaveRecord(t, r.cfg.Dir, otherBoot, 0) // killed by a reboot
+	r.start().hook("PreToolUse", "make")
+	r.stop()
+	leaveRecord(t, r.cfg.Dir, otherBoot, time.Hour)
+	r.run()
+	poll.Until(t, "the session and its events", func() bool {
+		tools := r.status().Tools
+		return len(tools) == 1 && tools[0].Sessions == 1 && tools[0].Pending > 0
+	})
+	if exists(filepath.Join(here().subdir(r.cfg.Dir), testTool+sessionsSuffix)) {
+		t.Error("the sessions are left behind")
+	}
+}
+
+// Covers R4706.
+func TestDetachedAdapterNoticesNewSettings(t *testing.T) {
+	shorten(t, &recordCheck)
+	shorten(t, &touchAfter)
+	r := newRig(t)
+	r.cfg.Detached = true
+	r.cfg.Consent = Consent{URL: r.cfg.URL, Content: Yes}
+	s := &server{cfg: r.cfg, given: r.cfg.Settings}
+	invalid := r.cfg.Settings
+	invalid.Capture = "mistyped"
+	for _, saved := range []*Settings{nil, &invalid, &r.cfg.Settings} {
+		if saved != nil {
+			must(t, saved.Save(r.cfg.Dir))
+		}
+		if s.hasNewSettings() {
+			t.Errorf("%+v counts as new", saved)
+		}
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- Run(t.Context(), r.cfg) }()
+	withdrawn := r.cfg.Settings
+	withdrawn.Consent.Content = No
+	must(t, withdrawn.Save(r.cfg.Dir))
+	if err := <-ended; !errors.Is(err, ErrNewSettings) {
+		t.Errorf("Run: %v", err)
+	}
+	s.cfg.Detached = false
+	if s.hasNewSettings() {
+		t.Error("an adapter in the foreground would stop")
+	}
+}

@@ -53,7 +53,8 @@ type server struct {
 	// immutable after construction
 	cfg      Config
 	self     Instance
-	runDir   string // see RunDir
+	given    Settings // cfg.Settings before the consent is applied
+	runDir   string   // see RunDir
 	label    label
 	relay    *client.Relay
 	redactor *redactor
@@ -76,6 +77,7 @@ type server struct {
 func Run(ctx context.Context, cfg Config) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	given := cfg.Settings
 	cfg.Settings = cfg.InEffect()
 	build := ThisBuild()
 	s, err := newServer(cfg, stop)
@@ -87,7 +89,9 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer unlock()
+	s.given = given
 	s.runDir = runDir
+	s.leaveSubdir()
 	s.label = s.newLabel()
 	listener, err := listen(cfg)
 	if err != nil {
@@ -149,10 +153,10 @@ func (s *server) serve(ctx context.Context, listener net.Listener) error {
 	go func() { failed <- web.Serve(listener) }()
 	s.cfg.Log.Info("adapter listening", "address", s.self.Address, "relay", s.relay.String())
 	s.resume()
-	var err, replaced error
+	var err, reason error
 	var sharing sync.WaitGroup
 	if here().known() {
-		sharing.Go(func() { replaced = s.keepRecord(ctx) })
+		sharing.Go(func() { reason = s.keepRecord(ctx) })
 		sharing.Go(func() { s.adoptLogs(ctx) })
 	}
 	select {
@@ -169,7 +173,7 @@ func (s *server) serve(ctx context.Context, listener net.Listener) error {
 	}
 	s.relay.HTTP.CloseIdleConnections()
 	s.cfg.Log.Info("adapter stopped")
-	return errors.Join(err, replaced)
+	return errors.Join(err, reason)
 }
 
 // resume starts the workers of the tools used before, which may have events to

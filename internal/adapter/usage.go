@@ -94,7 +94,7 @@ func (w *worker) restoreUsage() {
 }
 
 func (w *worker) earlyUsageFile() string {
-	return filepath.Join(w.server.runDir, w.agent+".waiting-usage.json")
+	return filepath.Join(w.server.runDir, w.agent+earlyUsageSuffix)
 }
 
 func idsOf(usage []hooks.Usage) (ids []string) {

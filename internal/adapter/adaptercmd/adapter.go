@@ -79,6 +79,9 @@ func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
 		HooksEverywhere: a.hasUserHooks,
 	})
 	switch {
+	case errors.Is(err, adapter.ErrNewSettings):
+		_, err = startDetachedAdapter(ctx, dir)
+		return err
 	case !errors.Is(err, adapter.ErrRunning):
 		return err
 	case detached:
