@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -86,6 +87,9 @@ func makeRunDir(dir string) (string, error) {
 		return "", err
 	}
 	run := RunDir(dir)
+	if run != dir && loopbackIsDown() { // each sandbox would leave an adapter that nothing can reach or stop
+		return "", errors.New("the adapter runs in another network namespace, and loopback is down in this one")
+	}
 	if _, err := os.Stat(run); err == nil {
 		return run, nil
 	}
@@ -94,6 +98,12 @@ func makeRunDir(dir string) (string, error) {
 		return "", fmt.Errorf("%s has the logs of %d other machines (fixed limit): give this one its own --state-dir", places, maxPlaces)
 	}
 	return run, makeDir(run)
+}
+
+// loopbackIsDown is replaced in tests, which may not have a network namespace of their own.
+var loopbackIsDown = func() bool {
+	lo, err := net.InterfaceByName("lo")
+	return err == nil && lo.Flags&net.FlagUp == 0
 }
 
 func isLocked(dir string) bool {

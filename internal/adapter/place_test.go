@@ -330,3 +330,15 @@ func TestDetachedAdapterNoticesNewSettings(t *testing.T) {
 		t.Error("an adapter in the foreground would stop")
 	}
 }
+
+// Covers R4707.
+func TestSandboxWithoutLoopbackStartsNoAdapter(t *testing.T) {
+	original := loopbackIsDown
+	loopbackIsDown = func() bool { return true }
+	t.Cleanup(func() { loopbackIsDown = original })
+	dir := t.TempDir()
+	leaveRecord(t, dir, place{here().Boot, "net:[1]"}, 0)
+	if _, err := makeRunDir(dir); err == nil || exists(here().subdir(dir)) {
+		t.Errorf("a subdirectory is made: %v", err)
+	}
+}
