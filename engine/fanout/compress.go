@@ -171,8 +171,8 @@ func (z *compressor) encode(b, plain *Batch, c *Coding, compress bool) {
 }
 
 // windowBytes returns how many bytes one step of catching up may send. The step is smaller if
-// it has to be compressed, which takes time, or if updates for the member's mirror
-// (subscription to a state) have to wait until the step is sent.
+// it has to be compressed, which takes time, or if updates for the member's mirror have to wait
+// until the step is sent.
 func (m *Member) windowBytes() int {
 	if m.coding().pays(1) || m.mirror == mirrorAhead {
 		return min(m.set.limits.WindowBytes, unitBytes)

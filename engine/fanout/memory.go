@@ -139,8 +139,8 @@ func (m *Member) SizeBytes() int64 {
 }
 
 // Retain charges the member's account for the memory of a selector that its owner keeps in
-// order to start mirrors (subscriptions to a state). The charge applies even while no mirror is
-// running. s replaces the selector of an earlier call, and may be nil.
+// order to start mirrors. The charge applies even while no mirror is running. s replaces the
+// selector of an earlier call, and may be nil.
 func (m *Member) Retain(s Selector) {
 	if b := m.set.memory.chargeOf(m); b != nil {
 		b.retained = s

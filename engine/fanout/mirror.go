@@ -26,9 +26,9 @@ type Mirror struct {
 	End      []byte      // the frame after it; shared
 	Next     stream.Pos  // the first position that the snapshot does not reflect
 
-	// Lapsed is called when the mirror needs a new snapshot: this subscription to a state has
-	// ended because its connection fell too far behind the updates. The owner should then start
-	// a new one, but Lapsed itself must not call the Member's methods.
+	// Lapsed is called when the mirror needs a new snapshot: it has ended because its
+	// connection fell too far behind the updates. The owner should then start a new one, but
+	// Lapsed itself must not call the Member's methods.
 	Lapsed func()
 
 	sub       Sub   // in Member.subs
@@ -61,8 +61,8 @@ func (m *Member) StartMirror(mi *Mirror) {
 	m.proceed()
 }
 
-// StopMirror ends the member's mirror (subscription to a state), if it has one, and drops what
-// is queued for it. ack, which may be nil, is sent after the mirror's last frame.
+// StopMirror ends the member's mirror, if it has one, and drops what is queued for it. ack,
+// which may be nil, is sent after the mirror's last frame.
 func (m *Member) StopMirror(ack []byte) {
 	follows := m.mirror >= mirrorFollows
 	m.set.snapshots.forgetMirror(m)
@@ -90,19 +90,19 @@ func (m *Member) renewMirror() {
 // loading reports whether the mirror can send a part of its snapshot now.
 func (m *Member) loading() bool { return m.hasToLoad() && !m.behind() }
 
-// hasToLoad reports whether the member's mirror (subscription to a state) still has to send
-// some of its snapshot, or of the updates since the snapshot. Unlike the method loading, it
-// ignores whether the socket is full.
+// hasToLoad reports whether the member's mirror still has to send some of its snapshot, or of
+// the updates since the snapshot. Unlike the method loading, it ignores whether the socket is
+// full.
 func (m *Member) hasToLoad() bool {
 	return (m.mirror == mirrorLoads || (m.mirror == mirrorBegins && m.replies.count() == 0)) &&
 		!m.out.dead && !m.finishing()
 }
 
-// load sends the snapshot and later updates of the member's mirror (subscription to a state)
-// until the socket is full, the mirror is up to date and has become an ordinary subscription,
-// or the deadline passes. d is the queue that the member was taken from; members are queued by
-// how much they have left to read. Unless d is distanceFar, load sends only one page of a
-// longer snapshot, and requeues the member so that those with less to read go first.
+// load sends the snapshot and later updates of the member's mirror until the socket is full,
+// the mirror is up to date and has become an ordinary subscription, or the deadline passes. d
+// is the queue that the member was taken from; members are queued by how much they have left to
+// read. Unless d is distanceFar, load sends only one page of a longer snapshot, and requeues
+// the member so that those with less to read go first.
 func (m *Member) load(d distance, deadline time.Time) {
 	for mi := m.set.snapshots.mirrors[m]; m.loading(); {
 		begins := m.mirror == mirrorBegins
@@ -119,9 +119,9 @@ func (m *Member) load(d distance, deadline time.Time) {
 	}
 }
 
-// stepMirror sends the next piece of a mirror (subscription to a state) that is not served by a
-// group: its opening frame, a page of its snapshot, the frame that ends the snapshot, or a page
-// of updates from the log. It reports whether the mirror has reached the end of the log.
+// stepMirror sends the next piece of a mirror that is not served by a group: its opening frame,
+// a page of its snapshot, the frame that ends the snapshot, or a page of updates from the log.
+// It reports whether the mirror has reached the end of the log.
 func (m *Member) stepMirror(mi *Mirror) (arrived bool) {
 	switch {
 	case m.mirror == mirrorBegins:
@@ -138,9 +138,9 @@ func (m *Member) stepMirror(mi *Mirror) (arrived bool) {
 	return false
 }
 
-// readChanges sends a mirror (subscription to a state) one page of the updates since mi.Next,
-// and reports whether it has reached the end of the log. The mirror needs a new snapshot if the
-// log has discarded updates that it has yet to read.
+// readChanges sends a mirror one page of the updates since mi.Next, and reports whether it has
+// reached the end of the log. The mirror needs a new snapshot if the log has discarded updates
+// that it has yet to read.
 //
 // A mirror that reads the log in order to overtake the member's queued events also needs one
 // once the updates that it has read exceed both SoftBytes and its snapshot's size. queueable
@@ -185,21 +185,21 @@ func (m *Member) follow(mi *Mirror) {
 	m.proceed()
 }
 
-// needSnapshot drops the queued updates of the member's mirror (subscription to a state), and
-// stops delivering new ones. Once the member has caught up, restoreMirror asks for a new
-// snapshot. Until then the member keeps its group and its list of subscriptions, because its
-// queued records refer to that list by index.
+// needSnapshot drops the queued updates of the member's mirror, and stops delivering new ones.
+// Once the member has caught up, restoreMirror asks for a new snapshot. Until then the member
+// keeps its group and its list of subscriptions, because its queued records refer to that list
+// by index.
 func (m *Member) needSnapshot() {
 	m.set.snapshots.mirrors[m].sub.from, m.mirror = never, mirrorStale
 	m.dropMirrored()
 }
 
-// queueable returns the part of b that a lagging member with a mirror (subscription to a state)
-// may queue. The mirror's updates are left out in two cases. If events pile up, the mirror
-// reads the log by itself, so that its updates overtake them. If the queue would exceed
-// SoftBytes, the mirror gets a new snapshot later, so that its updates never cause events to be
-// dropped or the member to be disconnected. For a member that has not stalled, that limit rises
-// to the snapshot's size, up to HardBytes.
+// queueable returns the part of b that a lagging member with a mirror may queue. The mirror's
+// updates are left out in two cases. If events pile up, the mirror reads the log by itself, so
+// that its updates overtake them. If the queue would exceed SoftBytes, the mirror gets a new
+// snapshot later, so that its updates never cause events to be dropped or the member to be
+// disconnected. For a member that has not stalled, that limit rises to the snapshot's size, up
+// to HardBytes.
 func (m *Member) queueable(b *Batch) *Batch {
 	if m.mirror == mirrorFollows && m.eventsPileUp(b) {
 		m.goAhead(b.recs[0].entry.Pos())

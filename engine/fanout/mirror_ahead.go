@@ -2,11 +2,10 @@ package fanout
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// A mirror is a subscription to a state: a snapshot, and then updates. A member has one queue,
-// so on a slow link an update (R below) would wait behind all the events (e) before it.
-// Instead, a mirror goes ahead of such a backlog: it takes nothing more from the group, reads
-// the log with its own cursor, and sends a page before each batch of events. A mirror that
-// loads its snapshot alternates with events in the same way.
+// A member has one queue, so on a slow link a mirror's update (R below) would wait behind all
+// the events (e) before it. Instead, a mirror goes ahead of such a backlog: it takes nothing
+// more from the group, reads the log with its own cursor, and sends a page before each batch of
+// events. A mirror that loads its snapshot alternates with events in the same way.
 //
 //	log:     e1 e2 e3 e4 e5 e6 R1 e7 R2
 //	socket:  e1 e2 | R1 R2 | e3 e4 | e5 e6 | e7
@@ -18,8 +17,8 @@ import "github.com/sluice-relay/sluice/engine/stream"
 
 // eventsPileUp adds the events of b, which a lagging member is about to queue, to the count for
 // its current backlog. It reports whether they now exceed LagBytes. Only then do the updates of
-// the member's mirror (subscription to a state) overtake the events, because sharing the
-// group's batches is cheaper when thousands of members lag briefly after a burst of changes.
+// the member's mirror overtake the events, because sharing the group's batches is cheaper when
+// thousands of members lag briefly after a burst of changes.
 func (m *Member) eventsPileUp(b *Batch) bool {
 	if len(m.subs) == 1 {
 		return false
@@ -32,10 +31,9 @@ func (m *Member) eventsPileUp(b *Batch) bool {
 	return m.lag.eventBytes > int64(m.set.limits.LagBytes)
 }
 
-// goAhead makes the member's mirror (subscription to a state) stop taking entries from the
-// group, and read the log by itself, so that its updates overtake the queued events. The
-// mirror's queued entries are dropped, and it starts reading at the first of them, or at next
-// if none was queued.
+// goAhead makes the member's mirror stop taking entries from the group, and read the log by
+// itself, so that its updates overtake the queued events. The mirror's queued entries are
+// dropped, and it starts reading at the first of them, or at next if none was queued.
 func (m *Member) goAhead(next stream.Pos) {
 	if m.lag != nil {
 		m.lag.eventBytes = 0
@@ -53,8 +51,8 @@ func (m *Member) goAhead(next stream.Pos) {
 }
 
 // passCatchUp is called when a step of catching up has filled the socket. It queues the next
-// page of the member's mirror (subscription to a state), if it has one, right behind that step,
-// so that the mirror need not wait for the rest of the backlog.
+// page of the member's mirror, if it has one, right behind that step, so that the mirror need
+// not wait for the rest of the backlog.
 func (m *Member) passCatchUp() {
 	if m.mirror == mirrorFollows && len(m.subs) > 1 {
 		m.goAhead(m.cursor)
@@ -70,10 +68,9 @@ func (m *Member) giveMirrorTurn() {
 	}
 }
 
-// restoreMirror returns the member's mirror (subscription to a state) to normal delivery, once
-// no events are waiting. A mirror that was reading the log by itself to overtake them
-// (mirrorAhead) continues from its own cursor. One whose updates were dropped (mirrorStale)
-// gets a new snapshot in their place.
+// restoreMirror returns the member's mirror to normal delivery, once no events are waiting. A
+// mirror that was reading the log by itself to overtake them (mirrorAhead) continues from its
+// own cursor. One whose updates were dropped (mirrorStale) gets a new snapshot in their place.
 func (m *Member) restoreMirror() {
 	if m.mirror == mirrorStale {
 		m.renewMirror()

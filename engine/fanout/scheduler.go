@@ -68,9 +68,8 @@ func (sc *scheduler) init(lp *loop.Loop, log *stream.Log, limits Limits) {
 // number of members on the loop.
 //
 // A write costs far more than its bytes, so a batch waits for more records as long as its
-// subscribers allow. The first case that matches decides. A batch's rank (write priority) only
-// ever rises: when an urgent entry joins non-urgent ones, all of them are sent at once, which
-// keeps their order.
+// subscribers allow. The first case that matches decides. A batch's rank only ever rises: when
+// an urgent entry joins non-urgent ones, all of them are sent at once, which keeps their order.
 func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *step, members int) {
 	switch {
 	case p.size >= sc.limits.BatchBytes && sc.mayOverflow(sub, step):
@@ -105,10 +104,10 @@ func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *s
 	}
 }
 
-// mirrorBatchBytes replaces BatchBytes as the size of a full batch for a mirror (subscription
-// to a state). Its entries come in bursts, and with small batches the matching of other events
-// would stop until the whole burst was written. The size stays below SoftBytes, above which a
-// lagging member's mirror may need a new snapshot.
+// mirrorBatchBytes replaces BatchBytes as the size of a full batch for a mirror. Its entries
+// come in bursts, and with small batches the matching of other events would stop until the
+// whole burst was written. The size stays below SoftBytes, above which a lagging member's
+// mirror may need a new snapshot.
 func (sc *scheduler) mirrorBatchBytes() int64 { return sc.limits.SoftBytes * 3 / 4 }
 
 // hold sets the timer of p so that e is written within millis of its arrival, unless the timer
@@ -140,8 +139,8 @@ func (sc *scheduler) hold(p *unsentBatch, e *stream.Entry, millis uint16, step *
 	p.delay, p.arrival = millis, arrival
 }
 
-// makeDue makes p ready to be written, and raises its rank (write priority) to at least "to".
-// cause is the entry that is responsible, from which the batch's latency is measured.
+// makeDue makes p ready to be written, and raises its rank to at least "to". cause is the entry
+// that is responsible, from which the batch's latency is measured.
 func (sc *scheduler) makeDue(p *unsentBatch, to rank, cause stream.Pos) {
 	if p.rank == rankHeld {
 		p.cause, p.planned = cause, 0
@@ -150,9 +149,9 @@ func (sc *scheduler) makeDue(p *unsentBatch, to rank, cause stream.Pos) {
 	sc.raise(p, to)
 }
 
-// raise lifts the rank (write priority) of p to at least "to". A group has only one batch in
-// the lists of due batches at a time. So if the group still has a sealed batch (one that is
-// being written), that one is raised too, and p is queued when it has been written.
+// raise lifts the rank of p to at least "to". A group has only one batch in the lists of due
+// batches at a time. So if the group still has a sealed batch (one that is being written), that
+// one is raised too, and p is queued when it has been written.
 func (sc *scheduler) raise(p *unsentBatch, to rank) {
 	if p.rank >= to {
 		return
@@ -196,8 +195,7 @@ func (sc *scheduler) queueOpen(g *Group) {
 }
 
 // nextDue returns the batch to write next, or nil if none is due. That is the first batch of
-// the highest rank (write priority). If oldest is true, it is the oldest of the ranks' first
-// batches instead.
+// the highest rank. If oldest is true, it is the oldest of the ranks' first batches instead.
 func (sc *scheduler) nextDue(oldest bool, matched logOffset) (next *unsentBatch) {
 	lowest := sc.lowestDue(matched)
 	for r := rankAwaited; r >= lowest; r-- {
@@ -215,9 +213,9 @@ func (sc *scheduler) dueCount(matched logOffset) (n int) {
 	return n
 }
 
-// lowestDue returns the lowest rank (write priority) that may be written now. While a busy loop
-// pauses to let non-urgent batches grow (see endPass), only urgent ones may be written. The
-// pause is ignored if matching cannot continue until some batch is written.
+// lowestDue returns the lowest rank that may be written now. While a busy loop pauses to let
+// non-urgent batches grow (see endPass), only urgent ones may be written. The pause is ignored
+// if matching cannot continue until some batch is written.
 func (sc *scheduler) lowestDue(matched logOffset) rank {
 	if sc.pause.Scheduled() && !sc.blocked(matched) {
 		return rankUrgent

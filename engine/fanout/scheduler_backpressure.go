@@ -127,8 +127,8 @@ type overflow struct {
 
 // mayOverflow reports whether the entry that is being matched may be added to a full batch for
 // sub without stopping the matching. That is safe only if its publisher is made to wait for the
-// batch's write. It is never allowed for a [Mirror] (a subscription to a snapshot and its
-// updates), or once the loop's batches together hold maxOverflow excess records.
+// batch's write. It is never allowed for a [Mirror], or once the loop's batches together hold
+// maxOverflow excess records.
 func (sc *scheduler) mayOverflow(sub *Sub, step *step) bool {
 	waits := step.noisy || step.publishersWait
 	return waits && !sub.mirrors && sc.overflow.records < maxOverflow
@@ -183,8 +183,8 @@ func (sc *scheduler) splitPiece(p *unsentBatch) (remainder []Record) {
 }
 
 // openRemainder makes a new open batch of the records that splitPiece removed from p, which is
-// about to be written. The new batch inherits the age and rank (write priority) of p, and keeps
-// the same publishers waiting.
+// about to be written. The new batch inherits the age and rank of p, and keeps the same
+// publishers waiting.
 func (sc *scheduler) openRemainder(p *unsentBatch, remainder []Record) {
 	g, next := p.group, sc.newUnsent()
 	next.group, next.rank = g, p.rank

@@ -9,23 +9,22 @@ import (
 
 const (
 	// A loop caches up to keptPageBytes of snapshot pages, for up to keptPageTime. That lets
-	// mirrors (subscriptions to a state) that start together share pages, and frees the memory
-	// soon afterwards.
+	// mirrors that start together share pages, and frees the memory soon afterwards.
 	keptPageBytes = 16 << 20
 	keptPageTime  = 2 * time.Second
 	pageOverhead  = 512 // its batch and its place in the table
 )
 
 // Snapshot is a state, or a part of one, as entries that need not be in the log. Each mirror
-// (subscription to a state) tests them all against its filter, unless the snapshot comes from a
-// [Table], which indexes it. Shared, immutable.
+// tests them all against its filter, unless the snapshot comes from a [Table], which indexes
+// it. Shared, immutable.
 type Snapshot struct {
 	Entries []*stream.Entry
 	blocks  []*tableBlock // nil without a Table
 }
 
-// page holds the frames that a mirror (subscription to a state) selects from a consecutive part
-// of a snapshot. Mirrors with equal selectors, frame formats and compression share it.
+// page holds the frames that a mirror selects from a consecutive part of a snapshot. Mirrors
+// with equal selectors, frame formats and compression share it.
 type page struct {
 	batch      *Batch
 	next       int // the entry after the run
@@ -42,9 +41,8 @@ type pageKey struct {
 	coding   uint16
 }
 
-// snapshots holds the mirrors (subscriptions to a state) of one loop's members, and caches the
-// pages of snapshots that were sent recently, so that equal mirrors share the work of building
-// them. Owned by the loop.
+// snapshots holds the mirrors of one loop's members, and caches the pages of snapshots that
+// were sent recently, so that equal mirrors share the work of building them. Owned by the loop.
 //
 // Invariants:
 //
@@ -114,10 +112,9 @@ func (m *Member) sendPage(mi *Mirror) {
 	}
 }
 
-// pageOf returns the next page (run of frames) of the snapshot that is being sent to mi, a
-// subscription to a state. Equal subscriptions share pages through a cache. A page is built for
-// its first reader, and built again in compressed form once it has had enough readers to make
-// that worthwhile.
+// pageOf returns the next page (run of frames) of the snapshot that is being sent to mi. Equal
+// mirrors share pages through a cache. A page is built for its first reader, and built again in
+// compressed form once it has had enough readers to make that worthwhile.
 func (m *Member) pageOf(mi *Mirror) *page {
 	s := m.set
 	key := pageKey{mi.Snapshot[0], mi.at, mi.Selector.Canonical(), mi.Form, m.out.coding}

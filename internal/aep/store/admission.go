@@ -11,23 +11,21 @@ import (
 
 const (
 	// othersTicks is for how many seconds after its last event a fleet still counts as
-	// publishing. While several fleets publish, each gets a smaller admission window (its limit
-	// on events in progress). An idle agent sends two heartbeats in that time, so its fleet
-	// keeps counting, and its next question to a person finds no backlog from other fleets in
-	// front of it.
+	// publishing. While several fleets publish, each gets a smaller admission window. An idle
+	// agent sends two heartbeats in that time, so its fleet keeps counting, and its next
+	// question to a person finds no backlog from other fleets in front of it.
 	othersTicks = 60
-	// stallLimit is how long a commit may take before the admission windows (each fleet's limit
-	// on events in progress) stop holding events back. During such a stall, events should reach
-	// the journal (the history's writer), whose own limits and timeouts give publishers an
-	// answer (R807, R868). It is checked once a second, so it takes effect after one to two
-	// seconds.
+	// stallLimit is how long a commit may take before the admission windows stop holding events
+	// back. During such a stall, events should reach the journal (the history's writer), whose
+	// own limits and timeouts give publishers an answer (R807, R868). It is checked once a
+	// second, so it takes effect after one to two seconds.
 	stallLimit = time.Second
 )
 
 // admission is the store's flow control. It shares the event loops' time among the fleets that
 // publish, and keeps the queues of an overloaded relay short. Each fleet has an
-// [admissionWindow], a limit on its events in progress, whose size comes from [sizing]. Without
-// a history, a fleet that publishes alone needs no window. Any goroutine.
+// [admissionWindow], whose size comes from [sizing]. Without a history, a fleet that publishes
+// alone needs no window. Any goroutine.
 type admission struct {
 	byFleet sync.Map // *admissionWindow by *hub.Fleet
 
@@ -79,9 +77,9 @@ func (a *admission) resizeLocked(g *admissionWindow) {
 	g.size = a.sizing.window(shared)
 	if shared && g.noisy {
 		// A noisy fleet (one that publishes far more than the others) needs a higher minimum
-		// for its limit on events in progress. Its events count against the limit until they
-		// are written to the subscribers, and those writes have a lower priority. With the
-		// usual minimum, it reached only a quarter of the rate that it has alone.
+		// for its admission window. Its events count against the window until they are written
+		// to the subscribers, and those writes have a lower priority. With the usual minimum,
+		// it reached only a quarter of the rate that it has alone.
 		g.size = max(g.size, 2*minWindow)
 	}
 }
@@ -119,9 +117,8 @@ func (s *Store) Submit(sub Submission) Progress {
 	return s.hold(g, sub)
 }
 
-// hold queues a submission until its fleet's admission window (its limit on events in progress)
-// has room. The queue needs no limit of its own: the memory budgets for input and for
-// OpenTelemetry exports bound it.
+// hold queues a submission until its fleet's admission window has room. The queue needs no
+// limit of its own: the memory budgets for input and for OpenTelemetry exports bound it.
 func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 	a := &s.admission
 	sub.Fleet.NoteHeld(hub.HeldForEvents)
@@ -142,10 +139,10 @@ func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 	return Blocked
 }
 
-// catchUpLocked frees the room in a fleet's admission window (its limit on events in progress)
-// that is taken by events which every loop has matched against its subscriptions. If the window
-// is still at least half full, it wakes the loops that are behind: a loop is not woken for
-// events that match none of its subscriptions, so it may be asleep without having read them.
+// catchUpLocked frees the room in a fleet's admission window that is taken by events which
+// every loop has matched against its subscriptions. If the window is still at least half full,
+// it wakes the loops that are behind: a loop is not woken for events that match none of its
+// subscriptions, so it may be asleep without having read them.
 func (s *Store) catchUpLocked(g *admissionWindow) {
 	if len(g.unmatched) == 0 {
 		return
@@ -178,10 +175,10 @@ func (s *Store) slowestReached() stream.Pos {
 }
 
 // passedLocked returns the log position before which events no longer count against a fleet's
-// admission window (its limit on events in progress). Every loop must have matched those events
-// against its subscriptions. A loop that is behind with its urgent writes counts only as far as
-// it had got when it fell behind (R2711). For a noisy fleet, one that publishes far more than
-// the others, the loops must also have written the fleet's deliveries that are due.
+// admission window. Every loop must have matched those events against its subscriptions. A loop
+// that is behind with its urgent writes counts only as far as it had got when it fell behind
+// (R2711). For a noisy fleet, one that publishes far more than the others, the loops must also
+// have written the fleet's deliveries that are due.
 func (s *Store) passedLocked(g *admissionWindow) stream.Pos {
 	passed := s.slowestReached()
 	for _, w := range s.workers {
@@ -236,9 +233,9 @@ func (s *Store) releaseHeld() {
 }
 
 // submitReleased passes a submission to the backend after it has waited for room in its fleet's
-// admission window (its limit on events in progress). If it came from a socket, the socket then
-// handles its buffered input at once. Those further events need not queue while they fit into
-// the extra room that the window has reserved for this sender (see senderTurn).
+// admission window. If it came from a socket, the socket then handles its buffered input at
+// once. Those further events need not queue while they fit into the extra room that the window
+// has reserved for this sender (see senderTurn).
 func (s *Store) submitReleased(h *heldSubmission) {
 	progress := s.backend.Submit(h.Submission)
 	h.Fleet.EndOpening(h.opened)
@@ -297,9 +294,8 @@ const (
 )
 
 // AheadBytes returns how many bytes of submitted but unstored events one socket may have
-// (R807). It is the admission window (a fleet's limit on events in progress, which grows on a
-// slow disk) converted to bytes, kept between MinAheadBytes and maxAheadBytes. While the
-// history stalls, it is MinAheadBytes.
+// (R807). It is the admission window (which grows on a slow disk) converted to bytes, kept
+// between MinAheadBytes and maxAheadBytes. While the history stalls, it is MinAheadBytes.
 func (s *Store) AheadBytes() int {
 	a := &s.admission
 	if a.stalled.Load() {

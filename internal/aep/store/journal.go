@@ -74,9 +74,8 @@ func (js journalStore) Submit(sub Submission) Progress {
 		err = js.j.SubmitFrom(from, p.records, p.done)
 	}
 	if err != nil {
-		// The fleet's admission window (its limit on events in progress) has already counted
-		// these events. It must learn that they have failed, or they would take up room in it
-		// for ever.
+		// The fleet's admission window has already counted these events. It must learn that
+		// they have failed, or they would take up room in it for ever.
 		js.s.settle(sub.charge)
 		js.s.releaseHeld()
 		p.err = err

@@ -24,9 +24,9 @@ const (
 )
 
 const (
-	// minWindow is the smallest admission window (a fleet's limit on events in progress). It
-	// keeps a fleet going however long its events take to process. Without a history, windows
-	// have this size, because no event waits for a disk.
+	// minWindow is the smallest admission window. It keeps a fleet going however long its
+	// events take to process. Without a history, windows have this size, because no event waits
+	// for a disk.
 	minWindow = 64
 	// recentCommits is how many of the latest commits the estimate uses. Even at only 30
 	// commits a second, the window adapts to a change within a second.
@@ -114,9 +114,9 @@ func (z *sizing) noteLoops(waits bool) {
 	}
 }
 
-// noteCommit updates the size of the admission windows (each fleet's limit on events in
-// progress) from the report of a commit that has stored events. It returns the report with the
-// time that fleets with a full window have waited for the event loops added to Work.
+// noteCommit updates the size of the admission windows from the report of a commit that has
+// stored events. It returns the report with the time that fleets with a full window have waited
+// for the event loops added to Work.
 func (z *sizing) noteCommit(c history.CommitReport) history.CommitReport {
 	z.mu.Lock()
 	defer z.mu.Unlock()
@@ -167,7 +167,7 @@ func (z *sizing) resizeLocked() {
 // slowestLocked returns the index of the slowest recent commit, which the estimate of the
 // relay's speed ignores as an outlier, or -1 while there are too few commits. A single pause,
 // for saving a checkpoint or for the garbage collector, would otherwise halve the fleets'
-// limits on events in progress for many commits.
+// admission windows for many commits.
 func (z *sizing) slowestLocked() (slowest int) {
 	if len(z.recent) < recentCommits {
 		return -1

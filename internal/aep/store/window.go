@@ -13,29 +13,28 @@ const (
 	// eventBytes is how many bytes of text count as one more event against a window, so that a
 	// fleet gains nothing by sending fewer and larger events.
 	eventBytes = 4 << 10
-	// A sender is quiet while its events of the current second cost at most quietEvents. A large
-	// event costs several, and only those count that were sent while the window was busy. That
-	// covers a person who acts or an agent between two steps, but not a stream of events. A
-	// quiet sender's events may use a small reserve when its fleet is at its limit on events in
-	// progress.
+	// A sender is quiet while its events of the current second cost at most quietEvents. A
+	// large event costs several, and only those count that were sent while the window was busy.
+	// That covers a person who acts or an agent between two steps, but not a stream of events.
+	// A quiet sender's events may use a small reserve when its fleet's window is full.
 	quietEvents = 4
-	// An admission window (a fleet's limit on events in progress) has two reserves for when it
-	// is full: one for questions, commands and acknowledgements, and one for senders of few
-	// events. Each has room for minReserve events, or for 1/minReserve of the window if that is
-	// more. Reserves are small because their events add to the backlog that the window bounds.
+	// An admission window has two reserves for when it is full: one for questions, commands and
+	// acknowledgements, and one for senders of few events. Each has room for minReserve events,
+	// or for 1/minReserve of the window if that is more. Reserves are small because their
+	// events add to the backlog that the window bounds.
 	minReserve = 16
-	// A sender that has waited for room in its fleet's admission window (its limit on events in
-	// progress) gets 1/windowTurns of the window at once, to cover its next events too. If it
-	// had to queue again for each event, a busy relay would get slower just when it is behind.
+	// A sender that has waited for room in its fleet's admission window gets 1/windowTurns of
+	// the window at once, to cover its next events too. If it had to queue again for each
+	// event, a busy relay would get slower just when it is behind.
 	windowTurns = 64
 )
 
-// room names the part of an admission window (a fleet's limit on events in progress) that an
-// event counts against: the main part or one of two small reserves. The reserves let a few
-// events pass a full window, so that an agent's question to a person or a command to stop never
-// waits behind its own fleet's backlog. With a single reserve, many quiet senders (those with
-// only a few events a second) could use it up and block the questions, or an agent that asks in
-// a loop could block a quiet sender's command.
+// room names the part of an admission window that an event counts against: the main part or one
+// of two small reserves. The reserves let a few events pass a full window, so that an agent's
+// question to a person or a command to stop never waits behind its own fleet's backlog. With a
+// single reserve, many quiet senders (those with only a few events a second) could use it up
+// and block the questions, or an agent that asks in a loop could block a quiet sender's
+// command.
 type room uint8
 
 const (
@@ -66,9 +65,9 @@ type admissionWindow struct {
 	senders   map[any]*sender // of this second, while the window was busy
 }
 
-// storedEvents records how much of a fleet's admission window (its limit on events in progress)
-// is taken by some events that are already in the in-memory log. That room is freed once every
-// loop has read the log up to the position in the field before.
+// storedEvents records how much of a fleet's admission window is taken by some events that are
+// already in the in-memory log. That room is freed once every loop has read the log up to the
+// position in the field before.
 type storedEvents struct {
 	before stream.Pos
 	load   load
@@ -93,9 +92,9 @@ type heldSubmission struct {
 	extra  int      // room reserved for the sender's next events when it is released
 }
 
-// senderTurn is room in an admission window (a fleet's limit on events in progress) that is
-// reserved for a sender whose wait has just ended. The events in the sender's buffered input
-// use it instead of queuing again. Owned by its loop.
+// senderTurn is room in an admission window that is reserved for a sender whose wait has just
+// ended. The events in the sender's buffered input use it instead of queuing again. Owned by
+// its loop.
 type senderTurn struct {
 	window *admissionWindow
 	sender any
@@ -201,9 +200,8 @@ func (g *admissionWindow) releaseLocked(all bool) (released []*heldSubmission) {
 }
 
 // endTurnLocked ends the turn of h's sender: the extra room in the fleet's admission window
-// (its limit on events in progress) that the sender got when its wait ended. left is the unused
-// part, which is freed. The used part is charged to the sender in the fair queue of waiting
-// senders.
+// that the sender got when its wait ended. left is the unused part, which is freed. The used
+// part is charged to the sender in the fair queue of waiting senders.
 func (g *admissionWindow) endTurnLocked(h *heldSubmission, left int) {
 	g.load[inWindow] -= left
 	from := g.senderLocked(h.Sender)

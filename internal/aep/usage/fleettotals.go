@@ -136,9 +136,8 @@ func (b *FleetTotals) packPage() bool {
 	return false
 }
 
-// expire removes the days before first, and the receipts (records of what was counted of each
-// session) that were last updated before receiptsMillis. It reports whether a save is due, to
-// remove them from the checkpoint too.
+// expire removes the days before first, and the receipts that were last updated before
+// receiptsMillis. It reports whether a save is due, to remove them from the checkpoint too.
 func (b *FleetTotals) expire(first Day, receiptsMillis int64) (due bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -124,8 +124,7 @@ func (s *NodeTotals) Load(in *Incoming, last uint64) (loaded Loaded) {
 }
 
 // NamesSince returns a range of item names with which to query a history.Catalog. The range
-// covers all pages of receipts (records of what was counted of each session), and the days from
-// that of millis (in Unix milliseconds) on.
+// covers all pages of receipts, and the days from that of millis (in Unix milliseconds) on.
 func NamesSince(millis int64) (first, before string) {
 	return DayOf(millis).String(), receiptsName + "0" // a date sorts before a letter, and "/" before "0"
 }

@@ -17,8 +17,8 @@ import (
 //
 // If write returns history.ErrBehind (another node wrote first), so does Push, and the caller
 // should pull again. An item that cannot be written does not hold up the others, except that a
-// fleet's receipts (its records of what was counted of each session) are written only after all of
-// its days, and that Push gives up after maxFailedWrites failures.
+// fleet's receipts are written only after all of its days, and that Push gives up after
+// maxFailedWrites failures.
 func (s *NodeTotals) Push(read Progress, urgent bool, write func(history.Item) error) error {
 	err := s.push(read, urgent, write)
 	isFull := errors.Is(err, history.ErrBucketFull)
