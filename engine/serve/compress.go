@@ -16,7 +16,9 @@ func (w *Worker) Compressor() *deflate.Compressor { return &w.compressor }
 // fan-out set does not count.
 func (w *Worker) CountSaved(bytes int) { w.stats.SavedSentBytes += int64(max(bytes, 0)) }
 
-// Compression returns the kind of compressed output that the peer can receive.
+// Compression returns the kind of compressed output that the peer can receive. Inside the
+// begin of [Exchange.StreamGzip] it still returns deflate.None, because compression starts
+// when begin has returned.
 func (p *Peer) Compression() deflate.Mode {
 	if s := p.c.socket; s != nil {
 		return s.mode
@@ -28,7 +30,8 @@ func (p *Peer) Compression() deflate.Mode {
 }
 
 // StreamGzip is Stream for an HTTP/1.1 response whose fields announce gzip. The
-// peer's frames, and the result of begin, are bare text.
+// peer's frames, and the result of begin, are bare text. See [Peer.Compression] for what it
+// returns inside begin.
 func (x *Exchange) StreamGzip(fields []http1.Field, h StreamHandler, finite bool, begin func(*Peer) []byte) *Peer {
 	var first []byte
 	p := x.Stream(fields, h, finite, func(p *Peer) []byte {
