@@ -337,6 +337,14 @@ test-mutations: ## drop each check of access, approval and totals in turn; a tes
 .PHONY: check
 check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents
 
+# These tests compare a generated file with its source, and rewrite it with -update.
+GENERATORS := TestMetricsGolden|TestMetricsPageIsCurrent|TestAlertRulesAreCurrent|TestDashboardIsCurrent|TestSettingsPageIsCurrent|TestCLIDocument|TestIndexOfContracts
+
+.PHONY: generate
+generate: ## rewrite every generated file: reference pages, alerts, dashboard and client.mjs (that one needs Node, npm)
+	$(GO) test ./internal/admin ./internal/relay/config ./cmd/sluice ./internal/test/arch -run '^($(GENERATORS))$$' -update
+	$(MAKE) --no-print-directory client-js
+
 .PHONY: client-js
 client-js: ## generate engine/client/js/client.mjs from its sources (needs Node, npm)
 	.ci/client-js

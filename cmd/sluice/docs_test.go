@@ -17,7 +17,7 @@ import (
 var update = flag.Bool("update", false, "write docs/reference/cli.md anew")
 
 const cliIntroduction = "# The command line\n\n<!-- examples: test TestHelpExamplesParse -->\n\n" +
-	"This page is generated from `--help` by `go test ./cmd/sluice -run CLIDocument -update`.\n\n" +
+	"This page is generated from `--help` by `make generate`.\n\n" +
 	"- Times and sizes accept [units](settings.md#units), such as `10m`, `7d` and `1GiB`.\n" +
 	"- An input file named `-` is standard input. This does not apply to state and\n" +
 	"  cursor files, or the token file of `serve`, which are rewritten or read again.\n" +
@@ -57,7 +57,7 @@ func TestCLIDocument(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != text {
-		t.Errorf("%s is not what the help says: run the test with -update", file)
+		t.Errorf("%s is not what the help says: run make generate", file)
 	}
 }
 

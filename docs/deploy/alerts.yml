@@ -1,4 +1,4 @@
-# Generated: go test ./internal/admin -update
+# Generated: make generate
 groups:
   - name: sluice
     rules:

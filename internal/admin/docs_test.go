@@ -62,7 +62,7 @@ func metricTables(list metricList) string {
 	return b.String()
 }
 
-const updateCommand = "go test ./internal/admin -update"
+const updateCommand = "make generate"
 
 func TestMetricsPageIsCurrent(t *testing.T) {
 	const (

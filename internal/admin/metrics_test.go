@@ -41,7 +41,7 @@ func TestMetricsGolden(t *testing.T) {
 	}
 	err = testutil.ScrapeAndCompare("http://"+f.server.Addr()+"/metrics", strings.NewReader(string(want)), names...)
 	if err != nil {
-		t.Error(err)
+		t.Errorf("if %s is out of date, run %s: %v", ownMetrics, updateCommand, err)
 	}
 }
 

@@ -32,7 +32,7 @@ func settingsTable(variables []settings.Variable) string {
 func TestSettingsPageIsCurrent(t *testing.T) {
 	const (
 		path    = "../../../docs/reference/settings.md"
-		command = "go test ./internal/relay/config -update"
+		command = "make generate"
 		marker  = "<!-- The rest is generated: " + command + " -->\n"
 		first   = "<!-- This table is generated too. -->\n"
 	)

@@ -3,7 +3,7 @@
 // them itself, so the admin listener knows no surface.
 //
 // A metric's name includes its unit, and a counter's ends in _total. After a
-// change, "go test ./internal/admin -update" regenerates docs/reference/metrics.md and the
+// change, "make generate" rewrites docs/reference/metrics.md and the
 // dashboard and alert rules in docs/deploy.
 //
 // Thread rule: each function of a [Source] says who calls it. A Metrics and a

@@ -15,7 +15,7 @@
 //   - Contracts: a test cites every rule of docs/protocols. A page defines a rule
 //     by starting a list item or table row with its number in bold. "make rules"
 //     prints all citations. docs/protocols/README.md says which page has which
-//     rules; -update rewrites its table.
+//     rules; "make generate" rewrites its table.
 //   - Names: no test's name begins with a rule's number, which belongs in a comment.
 //   - doc.go: every package has one, with a package comment. Its invariants are
 //     named PACKAGE-n, so that they cannot be mistaken for rules.

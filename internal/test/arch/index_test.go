@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "rewrite the table in "+indexPage)
 
 const (
 	indexPage   = "docs/protocols/README.md"
-	updateIndex = "go test ./internal/test/arch -run IndexOfContracts -update"
+	updateIndex = "make generate"
 	indexNote   = "<!-- The rest is generated: " + updateIndex + " -->\n"
 )
 
