@@ -61,12 +61,11 @@ func (c Compress) MinMembers() int {
 // pays reports whether to compress for so many recipients. c may be nil.
 func (c *Coding) pays(members int) bool { return c != nil && members >= c.MinMembers }
 
-// chooseCompression decides how the group's sealed batch (the one about to be written) is
-// encoded. A group may be too small to justify compressing a batch of its own, but can still
-// compress each event separately and share the result with equal groups on other loops.
-// Connections are spread evenly over the loops in use, so the size of those groups is estimated
-// from this one. The estimate leaves out one member, because even a subscription that nobody else
-// has gives a group of one.
+// chooseCompression decides how the group's sealed batch is encoded. A group may be too small
+// to justify compressing a batch of its own, but can still compress each event separately and
+// share the result with equal groups on other loops. Connections are spread evenly over the
+// loops in use, so the size of those groups is estimated from this one. The estimate leaves out
+// one member, because even a subscription that nobody else has gives a group of one.
 func (g *Group) chooseCompression(otherLoops int) {
 	members := len(g.members) - g.holes
 	g.compress = g.coding.pays(members + (members-1)*otherLoops)

@@ -223,8 +223,7 @@ func (g *Group) leastRank() rank {
 }
 
 // unserved returns the records that have been matched for a live member's group, but not yet
-// handed to the member: those in the group's sealed batch (which is being written), and those
-// in its open one (which still collects matches).
+// handed to the member: those in the group's sealed batch, and those in its open one.
 func (m *Member) unserved() (sealed, open []Record) {
 	if p := m.group.sealed; p != nil && int(m.place) >= p.next {
 		sealed = recordsFrom(p.batch.recs, m.cursor)

@@ -150,8 +150,8 @@ func (sc *scheduler) makeDue(p *unsentBatch, to rank, cause stream.Pos) {
 }
 
 // raise lifts the rank of p to at least "to". A group has only one batch in the lists of due
-// batches at a time. So if the group still has a sealed batch (one that is being written), that
-// one is raised too, and p is queued when it has been written.
+// batches at a time. So if the group still has a sealed batch, that one is raised too, and p is
+// queued when it has been written.
 func (sc *scheduler) raise(p *unsentBatch, to rank) {
 	if p.rank >= to {
 		return

@@ -20,8 +20,8 @@ const lateAfter = 40 * time.Millisecond
 // writes them. Priority cannot help here, because sending a question also sends everything
 // that is queued before it.
 //
-// A batch has grown beyond BatchBytes with entries of publishers that are not noisy (flooding),
-// and is not yet written; see overflow.
+// A batch has grown beyond BatchBytes with entries of publishers that are not noisy, and is not
+// yet written; see overflow.
 //
 // The loop is slow to read its sockets, and one of them may hold a question.
 type behind struct {
@@ -73,26 +73,26 @@ func (sc *scheduler) updateBehind(cursor stream.Pos) (caughtUp bool) {
 	return false
 }
 
-// noisyBatches lists the batches that became due because of the entries of a noisy publisher,
-// one that sends far more than the others (see Set.IsFlood). Those entries give a batch only
-// non-urgent priority, and their publisher is held back until it is written. A single large
-// request can still take the batch beyond BatchBytes; see overflow.
+// noisyBatches lists the batches that became due because of the entries of a noisy publisher
+// (see Set.IsFlood). Those entries give a batch only non-urgent priority, and their publisher
+// is held back until it is written. A single large request can still take the batch beyond
+// BatchBytes; see overflow.
 type noisyBatches struct {
 	due  batchList     // by noisyAt; owned by the loop
 	from atomic.Uint64 // noisyAt of the first of due, or 0
 }
 
-// noisyIsDue reports whether e, which comes from a noisy publisher (one that sends far more
-// than the others), makes p due now. It does if e is urgent or sub allows no delay. It also
-// does once p is half full, so that the publisher is made to wait before the batch fills up.
-// Otherwise e is scheduled like any non-urgent entry.
+// noisyIsDue reports whether e, which comes from a noisy publisher, makes p due now. It does if
+// e is urgent or sub allows no delay. It also does once p is half full, so that the publisher
+// is made to wait before the batch fills up. Otherwise e is scheduled like any non-urgent
+// entry.
 func (sc *scheduler) noisyIsDue(p *unsentBatch, e *stream.Entry, sub *Sub) bool {
 	mayWait := !e.Urgent && sub.DelayMillis > 0 && p.size < sc.limits.BatchBytes/2
 	return !mayWait
 }
 
-// scheduleNoisy makes p due with non-urgent priority because of e, whose publisher is noisy
-// (sends far more than the others). It lists p so that the publisher waits until it is written.
+// scheduleNoisy makes p due with non-urgent priority because of e, whose publisher is noisy. It
+// lists p so that the publisher waits until it is written.
 func (sc *scheduler) scheduleNoisy(p *unsentBatch, e *stream.Entry) {
 	sc.makeDue(p, rankRoutine, e.Pos())
 	if p.noisyAt == 0 {
@@ -135,8 +135,8 @@ func (sc *scheduler) mayOverflow(sub *Sub, step *step) bool {
 }
 
 // scheduleOverflow schedules p after an entry has taken it to BatchBytes or beyond. If the
-// entry's publisher is noisy (sends far more than the others), only that publisher waits for
-// the write. Otherwise all publishers do, so the batch is written ahead of non-urgent ones.
+// entry's publisher is noisy, only that publisher waits for the write. Otherwise all publishers
+// do, so the batch is written ahead of non-urgent ones.
 func (sc *scheduler) scheduleOverflow(p *unsentBatch, e *stream.Entry, noisy bool) {
 	p.overflow++
 	sc.overflow.records++

@@ -193,9 +193,9 @@ func (s *Set) BehindFrom() (p stream.Pos, ok bool) {
 	return p, p != 0
 }
 
-// NoisyFrom returns the position of the first entry from a noisy publisher (one that sends far
-// more than the others) whose batch is due but not yet written. ok is false if there is none.
-// OnProgress is called when the position advances. Any goroutine may call it.
+// NoisyFrom returns the position of the first entry from a noisy publisher whose batch is due
+// but not yet written. ok is false if there is none. OnProgress is called when the position
+// advances. Any goroutine may call it.
 func (s *Set) NoisyFrom() (p stream.Pos, ok bool) {
 	p = stream.Pos(s.scheduler.noisy.from.Load())
 	return p, p != 0

@@ -62,8 +62,7 @@ func (s *Set) Drain(deadline time.Time) (more bool) {
 }
 
 // matchStep matches new entries for a part of the turn, unless matching has to wait for a batch
-// to be written. It also starts timing a pass (a read of the log and the writes that are then
-// due), unless one is being timed.
+// to be written. It also starts timing a pass, unless one is being timed.
 func (s *Set) matchStep(deadline time.Time) {
 	sc, matched := &s.scheduler, s.matcher.offset()
 	canMatch := s.matcher.hasUnmatched() && !sc.blocked(matched)
@@ -396,21 +395,20 @@ func (s *Set) beginPass(now time.Time) {
 	}
 }
 
-// After a pass (one round of writing the due batches), non-urgent batches may pause to collect
-// more events. A pass shorter than minPause is not followed by a pause, because the loop is not
-// busy and its timers are too coarse. maxPause bounds the latency that a pause adds. See
-// endPass.
+// After a pass, non-urgent batches may pause to collect more events. A pass shorter than
+// minPause is not followed by a pause, because the loop is not busy and its timers are too
+// coarse. maxPause bounds the latency that a pause adds. See endPass.
 const (
 	minPause = 2 * time.Millisecond
 	maxPause = 20 * time.Millisecond
 )
 
-// endPass records the duration of a pass (one round of writing the due batches). If the next
-// pass would follow at once, it makes non-urgent batches pause for as long as this one took, so
-// that they collect more events. Otherwise busy loops would fill all cores with writes of a few
-// events each. The pause applies only if the pass wrote to a group that allows no delay, and
-// only if several loops have subscribers: once they share them evenly, each has
-// shorter passes than a single loop would, so latency is still no worse than with one.
+// endPass records the duration of a pass. If the next pass would follow at once, it makes
+// non-urgent batches pause for as long as this one took, so that they collect more events.
+// Otherwise busy loops would fill all cores with writes of a few events each. The pause applies
+// only if the pass wrote to a group that allows no delay, and only if several loops have
+// subscribers: once they share them evenly, each has shorter passes than a single loop would,
+// so latency is still no worse than with one.
 //
 // A pause for a single loop was rejected: it saves a third of the CPU time, but adds 60 % to
 // the p99 latency.

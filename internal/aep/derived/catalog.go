@@ -9,10 +9,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-// stored returns the encoded summary of a session that has been evicted from memory. It looks among
-// the evicted summaries that wait to be saved, and then in the catalog (the saved summaries on
-// disk). The item's Data is nil if there is none, or if the summary has not been evicted. It
-// blocks.
+// stored returns the encoded summary of a session that has been evicted from memory. It looks
+// among the evicted summaries that wait to be saved, and then in the catalog. The item's Data
+// is nil if there is none, or if the summary has not been evicted. It blocks.
 func (d *State) stored(f *hub.Fleet, session string) (history.Item, error) {
 	unsaved, cataloged := f.Summaries.Locate(session)
 	catalog := d.catalog.Load()

@@ -39,10 +39,11 @@ type Cataloged struct {
 // Stepper calls step until that returns false or fails, and lets other work in between.
 type Stepper func(step func(context.Context) (more bool, err error)) error
 
-// ReadCatalog answers a query for session summaries that are on disk (the catalog) rather than in
+// ReadCatalog answers a query for session summaries that are in the catalog rather than in
 // memory, newest first and in small steps. With a filter, it reads only the summaries that the
-// fleet's index names as possible matches. If the index does not go back far enough and has no room
-// to grow, it reads every older summary (R3241), or stops there if q.IndexedOnly is set. It blocks.
+// fleet's index names as possible matches. If the index does not go back far enough and has no
+// room to grow, it reads every older summary (R3241), or stops there if q.IndexedOnly is set.
+// It blocks.
 func (d *State) ReadCatalog(q CatalogQuery, inSteps Stepper) (Cataloged, error) {
 	catalog, table := d.catalog.Load(), q.Fleet.Summaries
 	if catalog == nil || !table.HasCataloged() {
@@ -89,10 +90,10 @@ func (r *catalogReader) step(context.Context) (more bool, err error) {
 	return r.goFurtherBack()
 }
 
-// goFurtherBack chooses how to find the session summaries that were written before r.before: search
-// the in-memory index if it covers them, extend the index if it has room, or else scan all
-// summaries on disk (the catalog). It ends the query if no older summary can match, or if a scan is
-// needed and IndexedOnly forbids it.
+// goFurtherBack chooses how to find the session summaries that were written before r.before:
+// search the in-memory index if it covers them, extend the index if it has room, or else scan
+// the whole catalog. It ends the query if no older summary can match, or if a scan is needed
+// and IndexedOnly forbids it.
 func (r *catalogReader) goFurtherBack() (more bool, err error) {
 	reach, hasRoom := r.index.Reach()
 	switch {

@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// The session summaries on disk (the catalog) may take 1/catalogShare of the history's size
-	// limit, or minCatalogBytes if that is more, in addition to what the history takes. Their size
-	// is measured every measureInterval, and whenever an eighth of their limit has been saved.
+	// The catalog may take 1/catalogShare of the history's size limit, or minCatalogBytes if
+	// that is more, in addition to what the history takes. Its size is measured every
+	// measureInterval, and whenever an eighth of its limit has been saved.
 	catalogShare    = 4
 	minCatalogBytes = 256 << 20
 	measureInterval = time.Hour
 )
 
-// shrinking is the state of erasing session summaries to bring their store on disk (the catalog)
-// back within its size limit (R1611, R1862). The fleets and people whose summaries take the most
-// bytes lose some first. The catalog has no index by person, so a first pass adds up each person's
-// bytes, and a second pass erases.
+// shrinking is the state of erasing session summaries to bring the catalog back within its size
+// limit (R1611, R1862). The fleets and people whose summaries take the most bytes lose some
+// first. The catalog has no index by person, so a first pass adds up each person's bytes, and a
+// second pass erases.
 type shrinking struct {
 	limit, excess int64
 	fleets        []*fleetReduction // those with work left
@@ -41,9 +41,9 @@ type fleetReduction struct {
 	common  int64 // the part of toErase that may come from anybody's summaries
 }
 
-// shrinkCatalog does a bounded amount of work to bring the catalog (the session summaries on disk)
-// within its size limit, and reports whether it erased a summary. If no shrinking is in progress,
-// it starts one only if mayBegin is set, a measurement is due, and the catalog is over its limit.
+// shrinkCatalog does a bounded amount of work to bring the catalog within its size limit, and
+// reports whether it erased a summary. If no shrinking is in progress, it starts one only if
+// mayBegin is set, a measurement is due, and the catalog is over its limit.
 func (d *State) shrinkCatalog(catalog history.Catalog, now time.Time, mayBegin bool) (erased bool, err error) {
 	u, limit := &d.upkeep, max(d.log.MaxBytes/catalogShare, minCatalogBytes)
 	if u.shrinking == nil && mayBegin && (now.After(u.measureAt) || u.savedBytes > limit/8) {
@@ -87,9 +87,9 @@ func (d *State) measure(catalog history.Catalog, limit int64) (*shrinking, error
 	return s, nil
 }
 
-// count does a bounded part of the first pass of shrinking the catalog (the session summaries on
-// disk), which adds up the bytes of each person's summaries. When that pass is complete, it decides
-// how many bytes the second pass must erase from each fleet.
+// count does a bounded part of the first pass of shrinking the catalog, which adds up the bytes
+// of each person's summaries. When that pass is complete, it decides how many bytes the second
+// pass must erase from each fleet.
 func (s *shrinking) count(catalog history.Catalog) error {
 	for _, c := range s.fleets {
 		if err := c.walk.round(catalog, c.count); err != nil {

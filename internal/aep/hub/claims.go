@@ -34,9 +34,9 @@ type Claimant struct {
 	}
 
 	// Grant is the socket's access rights. It is read under the lock of one of the socket's
-	// claims (its registrations to receive a session's commands), and written only while the
-	// socket has no claim. It may come from an earlier token than the socket's current one.
-	// That is safe, because refreshing a token cannot change the grant's filter or person.
+	// claims, and written only while the socket has no claim. It may come from an earlier token
+	// than the socket's current one. That is safe, because refreshing a token cannot change the
+	// grant's filter or person.
 	Grant *auth.Grant
 
 	// Atomic: a probe is on its way to the loop, or unanswered.
@@ -135,9 +135,8 @@ func (c *Claims) Target(session string) (k *Claimant, count int) {
 	return nil, len(list)
 }
 
-// Each calls f for every claim (a socket's registration to receive a session's commands), and
-// stops early if f returns false. It reports whether it visited them all. f runs under a lock,
-// so it must not call methods of c.
+// Each calls f for every claim, and stops early if f returns false. It reports whether it
+// visited them all. f runs under a lock, so it must not call methods of c.
 func (c *Claims) Each(f func(session string, k *Claimant) bool) bool {
 	for i := range c.shards {
 		if !c.shards[i].each(f) {

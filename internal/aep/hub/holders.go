@@ -21,20 +21,19 @@ func holderRefusal(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 }
 
 // insistsOnHolding reports whether ev demands exclusive use of its existing session, so that it
-// must be refused unless grant g is the session's holder (its only permitted publisher).
-// Without this, somebody who used the session's name first after a restart would share the
-// session unnoticed. Sessions that began before the fleet's setting for session owners was
-// turned on, or on a relay of version 1.1.0, are exempt, because they could not have a holder.
-// A publisher with a plain token (one for all fleets), or on a relay without tokens, is exempt
-// too.
+// must be refused unless grant g is the session's holder. Without this, somebody who used the
+// session's name first after a restart would share the session unnoticed. Sessions that began
+// before the fleet's setting for session owners was turned on, or on a relay of version 1.1.0,
+// are exempt, because they could not have a holder. A publisher with a plain token (one for all
+// fleets), or on a relay without tokens, is exempt too.
 func insistsOnHolding(g *auth.Grant, ev *aep.Event, t summary.Ownership) bool {
 	return t.Stamp == history.StampedHolder && !g.IsPlain() && ev.IsExclusive()
 }
 
-// holderFor returns the holder (the only permitted publisher of an exclusive session) to write
-// into an event that g publishes, or "". If somebody else has begun the session since the event
-// was admitted, the result differs from the session's actual holder. The event is then stored
-// as an outsider's, and does not change the session's summary (R2522).
+// holderFor returns the holder of an exclusive session to write into an event that g publishes,
+// or "". If somebody else has begun the session since the event was admitted, the result
+// differs from the session's actual holder. The event is then stored as an outsider's, and does
+// not change the session's summary (R2522).
 func holderFor(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 	switch {
 	case t.Holder != "" && g.ActsAsHolder(t.Holder):
@@ -45,10 +44,10 @@ func holderFor(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 	return ""
 }
 
-// connectedHolder returns the holder (the only permitted publisher) of an exclusive session,
-// provided that a socket of the holder is connected to this node and has registered for the
-// session's commands. Otherwise it returns "". It is needed when the session's summary, which
-// normally names the holder, is gone (R2523).
+// connectedHolder returns the holder of an exclusive session, provided that a socket of the
+// holder is connected to this node and has registered for the session's commands. Otherwise it
+// returns "". It is needed when the session's summary, which normally names the holder, is gone
+// (R2523).
 func (f *Fleet) connectedHolder(session string) (holder string) {
 	f.Holds.EachOf(session, func(k *Claimant) bool {
 		holder = k.Grant.Holder()
@@ -57,10 +56,10 @@ func (f *Fleet) connectedHolder(session string) (holder string) {
 	return holder
 }
 
-// hasLostHold reports whether socket k was the holder (the only permitted publisher) of a
-// session that somebody else has since begun again under the same name, for example on another
-// node. The questions that people see in that session may now come from the other publisher, so
-// their answers must not go to k (R2523).
+// hasLostHold reports whether socket k was the holder of a session that somebody else has since
+// begun again under the same name, for example on another node. The questions that people see
+// in that session may now come from the other publisher, so their answers must not go to k
+// (R2523).
 func (f *Fleet) hasLostHold(k *Claimant, session string, t summary.Ownership) bool {
 	return t.Exists && t.Holder != k.Grant.Holder() && f.Holds.Has(session, k)
 }

@@ -13,8 +13,8 @@ import (
 // Insert appends a new entry of fleet f to the in-memory log and, if it is an ordinary event
 // (one that replays include), atomically to its session's buffer (R141 to R144). key is the
 // event's entry.DedupeKey, and millis is when it was stored. stamp says whether the relay wrote
-// the session's owner and holder (its exclusive publisher) into the event when it was admitted.
-// The caller has reserved room in the log. Any goroutine.
+// the session's owner and holder into the event when it was admitted. The caller has reserved
+// room in the log. Any goroutine.
 func (h *Hub) Insert(f *Fleet, e *stream.Entry, key session.Key, millis int64, stamp history.Stamp) {
 	ev := entry.EventOf(e)
 	switch ev.Class() {

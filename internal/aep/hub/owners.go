@@ -65,10 +65,10 @@ func (f *Fleet) ownerRefusal(g *auth.Grant, ev *aep.Event) string {
 }
 
 // Stamp returns the event as the fleet stores it. In a fleet with owners, the relay writes the
-// session's owner (a person) and holder (its exclusive publisher, if any) into the event, and
-// removes any that the publisher wrote (R1711, R2520). Stamp may overwrite sc's state. It must
-// be called after the event has been admitted, because only then is the owner settled. An
-// additional earlier call is only an optimization, which leaves the later one less to do.
+// session's owner (a person) and holder (if any) into the event, and removes any that the
+// publisher wrote (R1711, R2520). Stamp may overwrite sc's state. It must be called after the
+// event has been admitted, because only then is the owner settled. An additional earlier call
+// is only an optimization, which leaves the later one less to do.
 func (f *Fleet) Stamp(sc *aep.Scanner, g *auth.Grant, ev *aep.Event) *aep.Event {
 	events := [...]*aep.Event{ev}
 	f.StampAll(sc, g, events[:])

@@ -122,9 +122,8 @@ func (k *Claimant) visibleTo(filter *aep.Filter, f *Fleet, session string) bool 
 	return f.Reaches(filter, k, session, first) && (!filter.TestsKind() || (first != nil && filter.Match(first)))
 }
 
-// EachClaim calls visit for every claim (a socket's registration to receive a session's
-// commands) that g may see, until visit returns false. visit runs under the claims' lock, so it
-// must not call methods of a fleet's Claims. Any goroutine.
+// EachClaim calls visit for every claim that g may see, until visit returns false. visit runs
+// under the claims' lock, so it must not call methods of a fleet's Claims. Any goroutine.
 func (h *Hub) EachClaim(g *auth.Grant, visit func(session string, k *Claimant) bool) {
 	for _, f := range h.FleetsOf(g) {
 		if !f.Claims.Each(func(session string, k *Claimant) bool {

@@ -17,9 +17,8 @@ import (
 // bucket had, and the nodes need not elect a writer.
 //
 // The bucket cannot change two items atomically, so a day is one item, which holds both its
-// outline (a short form without hours) and its pages (the full form). Each item has the kind
-// ItemTotals. The keys of all but the extent also name their fleet. The extent says which events
-// the totals cover, and a receipt records what they have counted of one session.
+// outline and its pages. Each item has the kind ItemTotals. The keys of all but the extent also
+// name their fleet.
 //
 //	Name         Holds
 //	(none)       the extent
@@ -41,9 +40,9 @@ type Progress struct {
 	Millis int64  // when the last record was stored, or 0
 }
 
-// sharedExtent is the extent (the range of events that the totals cover) as the cluster's key-value
-// bucket stores it. The range ends at a batch number of the history. The bucket may outlive that
-// history, so sharedExtent also identifies it.
+// sharedExtent is the extent as the cluster's key-value bucket stores it. The range ends at a
+// batch number of the history. The bucket may outlive that history, so sharedExtent also
+// identifies it.
 type sharedExtent struct {
 	extent
 	boot   string
@@ -77,9 +76,9 @@ type sharing struct {
 	postponed map[history.ItemKey]pulledItem
 	othersAct bool // the latest Pull brought items, so another node is writing
 	knowsMore bool // this node has data that the other nodes lack, beyond its latest events
-	// unfinished counts the consecutive reads of the bucket (Pull) that brought items but no new
-	// extent (the item that says which events the totals cover). A node writes the extent last, so
-	// such a read means that another node has not finished writing its totals.
+	// unfinished counts the consecutive reads of the bucket (Pull) that brought items but no
+	// new extent. A node writes the extent last, so such a read means that another node has not
+	// finished writing its totals.
 	unfinished int
 }
 
@@ -105,10 +104,9 @@ func (s *NodeTotals) UseBucket(has bool) {
 	})
 }
 
-// keepPages sets whether the checkpoint stores the detailed daily totals (pages) and the records
-// of what was counted of each session (receipts), which a cluster normally keeps only in its
-// key-value bucket. The checkpoint must store them while the bucket is full, or they would be
-// stored nowhere (R3041).
+// keepPages sets whether the checkpoint stores the pages and the receipts, which a cluster
+// normally keeps only in its key-value bucket. The checkpoint must store them while the bucket
+// is full, or they would be stored nowhere (R3041).
 func (s *NodeTotals) keepPages(keep bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -233,10 +231,9 @@ func decodePulled(it history.Item) pulledItem {
 	return pulledItem{it, dayOfShared(it.Data)}
 }
 
-// pullLocked merges one item of the bucket: the extent (which events the totals cover), a page of
-// receipts (what was counted of each session), or a day's totals. It ignores the receipts that
-// were updated after the batch upTo. For a day, it returns the day's key and whether the merged
-// day may lack events.
+// pullLocked merges one item of the bucket: the extent, a page of receipts, or a day's totals.
+// It ignores the receipts that were updated after the batch upTo. For a day, it returns the
+// day's key and whether the merged day may lack events.
 func (s *NodeTotals) pullLocked(it pulledItem, upTo uint64) (key dayKey, lacksEvents bool) {
 	if it.ItemKey == sharedExtentKey {
 		s.sharing.extent = nil

@@ -28,9 +28,9 @@ type dayMeta struct {
 
 // day has the totals of the events that arrived for one fleet on one UTC day.
 //
-// A day is packed (encoded as it is stored), open (decoded into a table for writing), or both. A
-// day that only release 1.1.0 has written has an outline (the short stored form, without hours)
-// and no pages (the full form), until something changes it.
+// A day is packed (encoded as it is stored), open (decoded into a table for writing), or both.
+// A day that only release 1.1.0 has written has an outline and no pages, until something
+// changes it.
 type day struct {
 	dayMeta
 	// The encoded forms. Each slice of bytes is immutable, and is set to nil when a change to
@@ -98,7 +98,7 @@ func (d *day) each(visit func(Names, cell)) {
 }
 
 // table returns the day's table for writing. If the day is not open yet, it first decodes the
-// day's full stored form (pages), or else the short one (outline).
+// day's pages, or else its outline.
 func (d *day) table() *lineTable {
 	if d.open != nil {
 		return d.open
@@ -182,9 +182,9 @@ func (d *day) apply(p *update) {
 	}
 }
 
-// absorb adds to this day the usage that only another copy of the day has. It finds that usage by
-// comparing their outlines (short forms without hours), so the added usage has no hours either.
-// Afterwards d has the other copy's version (sum of tokens and cost) and latest event.
+// absorb adds to this day the usage that only another copy of the day has. It finds that usage
+// by comparing their outlines, so the added usage has no hours. Afterwards d has the other
+// copy's version (sum of tokens and cost) and latest event.
 func (d *day) absorb(other *day) {
 	theirs, _ := unpackOutline(other.packedOutline())
 	ours := d.table().outline

@@ -113,9 +113,9 @@ func (b *FleetTotals) Each(from, to Day, visit func(Total)) {
 	}
 }
 
-// packPages encodes the pages (stored blocks of a day's totals) that have changed, and releases the
-// lock after each one. On a relay without a history, Add runs on an event loop, which must not wait
-// for the lock while a whole large day is encoded.
+// packPages encodes the pages that have changed, and releases the lock after each one. On a
+// relay without a history, Add runs on an event loop, which must not wait for the lock while a
+// whole large day is encoded.
 func (b *FleetTotals) packPages() {
 	for range fullBounds.lines / pageLines { // events may change pages as fast as they are packed
 		if !b.packPage() {

@@ -129,10 +129,9 @@ func NamesSince(millis int64) (first, before string) {
 	return DayOf(millis).String(), receiptsName + "0" // a date sorts before a letter, and "/" before "0"
 }
 
-// Adopt merges the daily totals and the receipts (per-session records that detect resent events)
-// saved by another relay that is further ahead in the history. Its copy of a day may end with the
-// same event as this relay's and still have more, if a deletion erased events before this relay
-// read them.
+// Adopt merges the daily totals and the receipts saved by another relay that is further ahead
+// in the history. Its copy of a day may end with the same event as this relay's and still have
+// more, if a deletion erased events before this relay read them.
 //
 // in must include the totals of each day with events that this relay has yet to read. The
 // adopted receipts have already seen those events and will not check them for resends again, so the

@@ -76,11 +76,10 @@ func (o *outline) each(visit func(Names, cell)) {
 	}
 }
 
-// overflowRestorer returns a function that translates the name Other in this outline (a day's
-// short stored form) to Overflow, the placeholder for names that did not fit. An outline spells
-// that placeholder like a real name "other". So the function translates only in the dimensions
-// (person, project and so on) that may have reached their limits; elsewhere the name must be
-// real.
+// overflowRestorer returns a function that translates the name Other in this outline to
+// Overflow, the placeholder for names that did not fit. An outline spells that placeholder like
+// a real name "other". So the function translates only in the dimensions (person, project and
+// so on) that may have reached their limits; elsewhere the name must be real.
 func (o *outline) overflowRestorer() func(Names) Names {
 	var mayOverflow [dimensions]bool
 	for i, names := range o.names {

@@ -6,10 +6,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// formatVersion is the version of the format in which detailed daily totals (pages), records of
-// what was counted of each session (receipts) and the items of a cluster's bucket are stored. Later
-// releases must go on reading it: once retention has removed the events, these items cannot be
-// rebuilt.
+// formatVersion is the version of the format in which pages, receipts and the items of a
+// cluster's bucket are stored. Later releases must go on reading it: once retention has removed
+// the events, these items cannot be rebuilt.
 const formatVersion = 1
 
 // pageLines is how many rows of a day's totals are stored together as one page; the day's last page

@@ -35,8 +35,8 @@ func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) e
 		s.mu.Unlock()
 		return nil
 	}
-	// Capture the extent (the range of events that the totals cover) before the days and write it
-	// after them, so that it never claims events that the stored days lack.
+	// Capture the extent before the days and write it after them, so that it never claims
+	// events that the stored days lack.
 	own := sharedExtent{extent: s.extentLocked(), boot: read.Boot, millis: read.Millis}
 	stored, postponed := s.sharing.extent, maps.Clone(s.sharing.postponed)
 	fleets := maps.Clone(s.byFleet)
@@ -48,10 +48,9 @@ func (s *NodeTotals) push(read Progress, urgent bool, write func(history.Item) e
 		for _, w := range b.unshared(fleet) {
 			_, isDay := ParseDay(w.key.Name)
 			if lacksDay && !isDay {
-				// Do not store the receipts (the per-session records that detect resent events) if
-				// a day's totals were not stored. A receipt checks each event only once, so a node
-				// that loaded the new receipt and replayed the history into the old totals would
-				// count the resent events twice.
+				// Do not store the receipts if a day's totals were not stored. A receipt checks
+				// each event only once, so a node that loaded the new receipt and replayed the
+				// history into the old totals would count the resent events twice.
 				break
 			}
 			if _, isAhead := postponed[w.key]; isAhead {
@@ -114,8 +113,7 @@ type bucketWrite struct {
 }
 
 // unshared returns the writes that would bring the bucket up to date with the fleet's totals.
-// Days come first, because a stored receipt (the record of what was counted of a session) must
-// never be newer than the stored days.
+// Days come first, because a stored receipt must never be newer than the stored days.
 func (b *FleetTotals) unshared(fleet string) (writes []bucketWrite) {
 	b.packPages()
 	b.mu.Lock()

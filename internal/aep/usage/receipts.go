@@ -9,9 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 )
 
-// A receipt records what the totals have counted of one session. A fleet keeps them for about its
-// latest 16,000 sessions with usage, in about 3 MB. They are spread over pages, so that a save
-// rewrites few of them.
+// A fleet keeps receipts for about its latest 16,000 sessions with usage, in about 3 MB. They
+// are spread over pages, so that a save rewrites few of them.
 const (
 	receiptPages    = 64
 	maxPageReceipts = 256
@@ -132,11 +131,11 @@ func describeReceipts(c *fields.Codec, list *[]receipt) {
 	c.Require(len(*list) <= maxPageReceipts)
 }
 
-// merge reads a stored page of receipts, and takes those that are newer than the ones in memory.
-// A receipt records what has been counted of one session, so that resent events are not counted
-// twice. merge ignores receipts that were updated after the history's batch upTo: this node has yet
-// to read those events, and only its older receipt can tell which of them are resends. It reports
-// whether the stored page needs no rewrite, because it lacks nothing and has no expired receipt.
+// merge reads a stored page of receipts, and takes those that are newer than the ones in
+// memory. merge ignores receipts that were updated after the history's batch upTo: this node
+// has yet to read those events, and only its older receipt can tell which of them are resends.
+// It reports whether the stored page needs no rewrite, because it lacks nothing and has no
+// expired receipt.
 func (rs *receipts) merge(number int, data []byte, upTo uint64) (mayStay bool) {
 	p := rs.page(number)
 	var list []receipt

@@ -11,9 +11,8 @@ import (
 )
 
 // This file converts the totals in memory to the items of a checkpoint, and load.go does the
-// reverse. The caller reads and stores the items. The keys of all but the extent name their fleet. The extent says which
-// events the totals cover. A day is stored in a short form (outline) and in full (pages). A
-// receipt records what was counted of one session.
+// reverse. The caller reads and stores the items. The keys of all but the extent name their
+// fleet.
 //
 //	Kind        Name           Holds
 //	ItemUsage   (none)         the extent
@@ -56,9 +55,9 @@ func parseDayKey(key history.ItemKey) (date Day, number int, ok bool) {
 	return date, number, ok
 }
 
-// storedDay is a day's totals in both encodings, short (outline) and full (pages), as this relay
-// last loaded or saved them. A save compares the day with it to find what has changed. Unchanged
-// parts share their bytes with the day in memory.
+// storedDay is a day's totals in both encodings, outline and pages, as this relay last loaded
+// or saved them. A save compares the day with it to find what has changed. Unchanged parts
+// share their bytes with the day in memory.
 type storedDay struct {
 	outline []byte
 	pages   [][]byte // nil for a missing page, which is never the last
@@ -95,10 +94,10 @@ func (s *storedDay) equal(other *storedDay) bool {
 		slices.EqualFunc(s.pages, other.pages, func(a, b []byte) bool { return !differs(a, b) })
 }
 
-// copies decodes a day's two stored forms, full (pages) and short (outline). It returns the
-// distinct copies of the day that they hold, and how many of the forms are damaged. Normally the
-// forms agree, and give one copy. If they differ, as when release 1.1.0 has added to the outline,
-// each gives a copy of its own.
+// copies decodes a day's two stored forms, pages and outline. It returns the distinct copies of
+// the day that they hold, and how many of the forms are damaged. Normally the forms agree, and
+// give one copy. If they differ, as when release 1.1.0 has added to the outline, each gives a
+// copy of its own.
 func (s *storedDay) copies() (copies []*day, damaged int) {
 	var paged *day
 	if len(s.pages) > 0 {
@@ -125,10 +124,9 @@ func (s *storedDay) copies() (copies []*day, damaged int) {
 	return copies, damaged
 }
 
-// Items returns the items to save in a checkpoint: the extent (which events the totals cover),
-// and the days' short forms (outlines) and full forms (pages) that have changed since they were
-// saved, or all of them if whole is set. An item without Data is to be removed. Pages are left
-// out if a cluster's bucket keeps them.
+// Items returns the items to save in a checkpoint: the extent, and the days' outlines and pages
+// that have changed since they were saved, or all of them if whole is set. An item without Data
+// is to be removed. Pages are left out if a cluster's bucket keeps them.
 func (s *NodeTotals) Items(whole bool) (items []history.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -212,11 +210,11 @@ func (b *FleetTotals) changesLocked(fleet string, date Day, withPages bool) (ite
 // from empty (a damaged one).
 func differs(a, b []byte) bool { return (a == nil) != (b == nil) || !bytes.Equal(a, b) }
 
-// ReceiptKeys returns the keys of the pages of receipts that have changed since they were saved, or
-// of all pages if whole is set. A receipt records what the totals have counted of one session. A
-// save writes these pages once, before the session summaries. Writing them again with each group of
-// summaries that it writes, as it does the daily totals, would cost a busy fleet a megabyte each
-// time. There are no keys if a cluster's bucket keeps the receipts.
+// ReceiptKeys returns the keys of the pages of receipts that have changed since they were
+// saved, or of all pages if whole is set. A save writes these pages once, before the session
+// summaries. Writing them again with each group of summaries that it writes, as it does the
+// daily totals, would cost a busy fleet a megabyte each time. There are no keys if a cluster's
+// bucket keeps the receipts.
 func (s *NodeTotals) ReceiptKeys(whole bool) (keys []history.ItemKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
