@@ -30,8 +30,8 @@ func (p *Peer) Compression() deflate.Mode {
 }
 
 // StreamGzip is Stream for an HTTP/1.1 response whose fields announce gzip. The
-// peer's frames, and the result of begin, are bare text. See [Peer.Compression] for what it
-// returns inside begin.
+// peer's frames, and the result of begin, are bare text. Inside begin, [Peer.Compression]
+// still returns deflate.None.
 func (x *Exchange) StreamGzip(fields []http1.Field, h StreamHandler, finite bool, begin func(*Peer) []byte) *Peer {
 	var first []byte
 	p := x.Stream(fields, h, finite, func(p *Peer) []byte {
