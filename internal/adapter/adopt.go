@@ -66,10 +66,15 @@ func (s *server) leaveSubdir() {
 	if os.RemoveAll(logs) != nil || os.Rename(filepath.Join(own, logsDir), logs) != nil {
 		return // it is adopted like any other
 	}
+	moveToolFiles(own, s.runDir, sessionsSuffix)
+	moveToolFiles(own, s.runDir, earlyUsageSuffix)
+}
+
+// moveToolFiles moves each tool's file with a suffix from one run directory to another.
+func moveToolFiles(from, to, suffix string) {
 	for _, tool := range hooks.Tools() {
-		for _, name := range []string{tool.Name + sessionsSuffix, tool.Name + earlyUsageSuffix} {
-			_ = os.Rename(filepath.Join(own, name), filepath.Join(s.runDir, name)) // most tools have none
-		}
+		name := tool.Name + suffix
+		_ = os.Rename(filepath.Join(from, name), filepath.Join(to, name)) // most tools have none
 	}
 }
 
@@ -143,10 +148,7 @@ func (s *server) claim(run string, now time.Time) (claimed string, err error) {
 	}
 	// Only this host can tell whether the sessions' processes have ended.
 	if theirs.Host == s.label.Host {
-		for _, tool := range hooks.Tools() {
-			name := tool.Name + sessionsSuffix
-			_ = os.Rename(filepath.Join(run, name), filepath.Join(claimed, name)) // most tools have none
-		}
+		moveToolFiles(run, claimed, sessionsSuffix)
 	}
 	if run != s.cfg.Dir {
 		err = os.RemoveAll(run)
