@@ -54,7 +54,8 @@ func RunKernelTimer(ctx context.Context, first, interval time.Duration, step fun
 		}
 		step()
 		before := used
-		if used = processorTime(); used-before > interval/busyShare {
+		used = processorTime()
+		if used-before > interval/busyShare {
 			busyFor = busyWaits
 		}
 	}

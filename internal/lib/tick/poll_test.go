@@ -69,7 +69,8 @@ func TestPollKeepsUpInABusyProcess(t *testing.T) {
 	}
 	calls := 0
 	Every(interval, ctx.Done(), func() {
-		if calls++; calls == ticks {
+		calls++
+		if calls == ticks {
 			cancel()
 		}
 	})
