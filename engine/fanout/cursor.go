@@ -90,8 +90,7 @@ func (m *Member) cursorSub() *Sub {
 
 // notePlace records in the member's Cursor, if it has one, that it has read the log as far as
 // e. If undelivered is true, e itself has yet to be sent. Should the log discard entries that
-// the member has yet to read, the Cursor's Archive (its source of older events) is reopened at
-// that point.
+// the member has yet to read, the Cursor's Archive is reopened at that point.
 func (m *Member) notePlace(e *stream.Entry, undelivered bool) {
 	if s := m.cursorSub(); s != nil && e != nil && e.Pos() >= s.from {
 		s.Cursor.entry = e
@@ -110,8 +109,8 @@ func (m *Member) forgetPlace() {
 
 // Passed returns how far the member's subscription with a Cursor has got: everything up to and
 // including e has been handed to the output. e is nil if the subscription has read its Archive
-// (its source of older events) to the end, but nothing from the log yet. ok is false if there
-// is no such subscription, or if its progress is not known at the moment.
+// to the end, but nothing from the log yet. ok is false if there is no such subscription, or
+// if its progress is not known at the moment.
 func (m *Member) Passed() (e *stream.Entry, ok bool) {
 	s := m.cursorSub()
 	switch {

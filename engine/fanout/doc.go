@@ -46,10 +46,10 @@
 // The older events that the member asks for (its [Plan]) are replayed from the session
 // buffers, and later ones come from the log, so none is missed or repeated (R192). The
 // member reads by itself, in bounded steps, and only as fast as its socket accepts. An
-// inverted index lets it skip entries that cannot match, and the members with the least to
-// read go first. When it reaches the position up to which the loop has matched, it joins the
-// group with the same subscriptions and is Live. Any change to its subscriptions sends it
-// back to CatchUp. [Member] has a worked example.
+// inverted index, the postings, lets it skip entries that cannot match, and the members with
+// the least to read go first. When it reaches the position up to which the loop has matched,
+// it joins the group with the same subscriptions and is Live. Any change to its
+// subscriptions sends it back to CatchUp. [Member] has a worked example.
 //
 //	Idle -> CatchUp -> Live -> CatchUp -> ... -> Ended
 //

@@ -24,10 +24,10 @@ const (
 	sweepEvery = 10 * time.Second
 )
 
-// seeker uses the postings (an inverted index) of the log or of a snapshot to find the entries
-// that a member may select, so that the member need not test the others. Package postings
-// explains the design. A set has one seeker, which serves one member at a time, so a member
-// that waits for its turn uses no memory for keys. Owned by the loop.
+// seeker uses the postings of the log or of a snapshot to find the entries that a member may
+// select, so that the member need not test the others. Package postings explains the design. A
+// set has one seeker, which serves one member at a time, so a member that waits for its turn
+// uses no memory for keys. Owned by the loop.
 type seeker struct {
 	lp         *loop.Loop
 	log        *stream.Log

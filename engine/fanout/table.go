@@ -9,18 +9,17 @@ import (
 )
 
 const (
-	// A block of a snapshot gets its postings (inverted index) once readers have tested and
-	// rejected buildAfterScans times as many entries as it has. That takes about as long as
-	// building the postings.
+	// A block of a snapshot gets its postings once readers have tested and rejected
+	// buildAfterScans times as many entries as it has. That takes about as long as building
+	// the postings.
 	buildAfterScans = 2
 	// maxPostingsBytes bounds the postings of a block, for each of its entries.
 	maxPostingsBytes = 2 << 10
 )
 
 // Table holds a state as named entries, and makes snapshots of it. A snapshot is divided into
-// blocks with postings (an inverted index), so a subscriber to the state tests only the entries
-// that it may select. Successive snapshots share the postings of each block whose keys have not
-// changed.
+// blocks with postings, so a subscriber to the state tests only the entries that it may select.
+// Successive snapshots share the postings of each block whose keys have not changed.
 //
 // The zero value is empty. It is not safe for concurrent use.
 type Table struct {
@@ -102,9 +101,9 @@ type tableBlock struct {
 	list     atomic.Pointer[postings.List]
 }
 
-// buildIfDue builds the block's postings (inverted index) once readers have wasted about as
-// much time on entries that they reject as building takes. It reports whether it did that work.
-// Meanwhile other readers keep testing each entry instead of waiting.
+// buildIfDue builds the block's postings once readers have wasted about as much time on entries
+// that they reject as building takes. It reports whether it did that work. Meanwhile other
+// readers keep testing each entry instead of waiting.
 func (b *tableBlock) buildIfDue(entries []*stream.Entry) bool {
 	due := !b.claimed.Load() && b.rejected.Load() >= int64(buildAfterScans*len(entries))
 	if !due || b.claimed.Swap(true) {

@@ -22,7 +22,7 @@
 //	                                                   +----------+
 //	                                                   work is left
 //
-// A turn lasts about [PassBudget], and does this:
+// A turn is one pass over the loop's work. It lasts about [PassBudget], and does this:
 //
 //	clear the request for a turn
 //	run the functions in the mailbox (the "mail")

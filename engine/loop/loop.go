@@ -8,10 +8,9 @@ import (
 	"time"
 )
 
-// PassBudget is how long one turn of an event loop (a pass over its posted functions,
-// timers and other queued work) may run before the sockets are polled again (LOOP-1). In
-// measurements, scheduling turn after turn without polling delayed reads by 700 ms,
-// whereas polling after 1 ms delays them by 2 ms.
+// PassBudget is how long one turn of an event loop may run before the sockets are polled
+// again (LOOP-1). In measurements, scheduling turn after turn without polling delayed
+// reads by 700 ms, whereas polling after 1 ms delays them by 2 ms.
 const PassBudget = time.Millisecond
 
 // MaxMail is how many posted functions may wait for one loop. It bounds their memory
@@ -115,11 +114,10 @@ func New(id int, clock Clock, fatal func(error)) *Loop {
 	return l
 }
 
-// Bind sets how a turn (one pass over posted functions, timers and other queued work) is
-// scheduled. execute is called by any goroutine, also from within a turn. It must make
-// the loop's goroutine call Turn soon, but not before the sockets have been polled. A
-// burst of Wake calls results in one call of execute. Call Bind once, before the loop is
-// used.
+// Bind sets how a turn is scheduled. execute is called by any goroutine, also from
+// within a turn. It must make the loop's goroutine call Turn soon, but not before the
+// sockets have been polled. A burst of Wake calls results in one call of execute. Call
+// Bind once, before the loop is used.
 func (l *Loop) Bind(execute func() error) { l.execute = execute }
 
 // BindHop sets the function with which Loop.Later runs code on another goroutine. Later
@@ -133,9 +131,9 @@ func (l *Loop) AddDrainer(d Drainer) { l.drain = append(l.drain, d) }
 // Now returns the clock's time. Any goroutine.
 func (l *Loop) Now() time.Time { return l.clock.Now() }
 
-// Wake requests a turn (one pass over posted functions, timers and other queued work);
-// repeated calls are coalesced. Work published before Wake is never missed, because a
-// turn clears the request before it looks for work. Any goroutine.
+// Wake requests a turn; repeated calls are coalesced. Work published before Wake is
+// never missed, because a turn clears the request before it looks for work. Any
+// goroutine.
 func (l *Loop) Wake() {
 	for {
 		switch l.wakeState.Load() {

@@ -14,9 +14,9 @@ import (
 
 // longPoll is how long the reactor may spend on the sockets of one poll before it reports
 // overload through loop.Loop.ReadsLate. New input waits for the next poll, so this is
-// also the delay that it suffers. The time includes the loop's turns (passes over its
-// timers and queued work) between those sockets, and the overload ends with the poll. The
-// value is far above a turn's length, so that an ordinary burst does not count.
+// also the delay that it suffers. The time includes the loop's turns between those
+// sockets, and the overload ends with the poll. The value is far above a turn's length,
+// so that an ordinary burst does not count.
 const longPoll = 20 * time.Millisecond
 
 // reactorDriver is gnet's part of a reactor.
@@ -36,9 +36,8 @@ type reactorDriver struct {
 	epoll atomic.Pointer[int] // gnet's epoll set; nil if reads cannot pause
 }
 
-// execute asks the event loop for a turn (one pass over posted functions, timers and
-// other queued work), by writing to its wake-up socket. Before the loops run it does
-// nothing, since startLoops wakes each of them once. Any goroutine.
+// execute asks the event loop for a turn by writing to its wake-up socket. Before the
+// loops run it does nothing, since startLoops wakes each of them once. Any goroutine.
 func (r *reactor) execute() error {
 	s := r.srv
 	s.wakeMu.RLock()
@@ -59,11 +58,11 @@ func (r *reactor) handleWake() {
 	r.run()
 }
 
-// runBetweenReads runs an overdue turn of the loop (a pass over its timers and queued
-// work) between the reads of two connections, and tells the loop whether new input is
-// being delayed. The socket that wakes the loop waits in line with the other sockets, so
-// the time for which it stays unread also measures how long new input waits. That socket
-// is already readable, so handleWake will follow and reset Loop.ReadsLate. Loop only.
+// runBetweenReads runs an overdue turn of the loop between the reads of two connections,
+// and tells the loop whether new input is being delayed. The socket that wakes the loop
+// waits in line with the other sockets, so the time for which it stays unread also
+// measures how long new input waits. That socket is already readable, so handleWake will
+// follow and reset Loop.ReadsLate. Loop only.
 func (r *reactor) runBetweenReads() {
 	if r.pollFrom == 0 {
 		r.pollFrom = r.meter.Busy
@@ -104,10 +103,10 @@ func (r *reactor) closeSoon() {
 }
 
 // Run implements gnet.Runnable and closes the connections that are marked for closing.
-// gnet runs such tasks after all the socket events of a poll. The loop's own pass over
-// its timers and queued work runs as one of those events, so closing there could leave
-// later events pointing at a closed connection. Run always returns nil, because a task's
-// error could stop the reactor. Loop only.
+// gnet runs such tasks after all the socket events of a poll. The loop's turn runs as
+// one of those events, so closing there could leave later events pointing at a closed
+// connection. Run always returns nil, because a task's error could stop the reactor.
+// Loop only.
 func (r *reactor) Run(context.Context) error {
 	r.closing = false
 	r.closeSome()

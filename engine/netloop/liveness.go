@@ -6,9 +6,8 @@ import (
 )
 
 // An event loop counts as dead if, during livenessChecks checks in a row, it neither rests
-// nor finishes a turn (one pass over its timers and queued work). A healthy turn takes a
-// millisecond, so this leaves a wide margin. Counting checks instead of elapsed time keeps
-// a suspended process from looking hung.
+// nor finishes a turn. A healthy turn takes a millisecond, so this leaves a wide margin.
+// Counting checks instead of elapsed time keeps a suspended process from looking hung.
 const (
 	livenessEvery  = time.Second
 	livenessChecks = 10

@@ -56,9 +56,9 @@ func (r *reactor) run() {
 	r.turnedAfter.Store(r.meter.events.Load())
 }
 
-// turnIsOverdue is called after a read. It reports whether a scheduled turn (the loop's
-// pass over its timers and queued work, such as deliveries) has waited behind reads for
-// loop.PassBudget, in which case the caller runs the turn at once. Loop only.
+// turnIsOverdue is called after a read. It reports whether a scheduled turn has waited
+// behind reads for loop.PassBudget, in which case the caller runs the turn at once. Loop
+// only.
 //
 // One poll can report thousands of sockets. With only one turn for each poll, a busy
 // loop would spend its time receiving events, and deliver them later and later. When

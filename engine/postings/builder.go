@@ -5,10 +5,9 @@ import "slices"
 const (
 	// MaxEvents is the most events that a block may have: offsets are 16 bits.
 	MaxEvents = 1 << 16
-	// MaxKeys is the most search keys (hashes by which filters find an event) that are
-	// indexed for one event, which bounds a List's size and the time to build it. An
-	// ordinary event has 15 to 40. An event with more than MaxKeys counts as a possible
-	// match for every filter.
+	// MaxKeys is the most keys that are indexed for one event, which bounds a List's size
+	// and the time to build it. An ordinary event has 15 to 40. An event with more than
+	// MaxKeys counts as a possible match for every filter.
 	MaxKeys = 256
 )
 
@@ -44,10 +43,10 @@ func (b *Builder) Reset() {
 	}
 }
 
-// Add records the search keys (hashes by which filters find an event) of the event at
-// offset within the block of events being indexed. Offsets must ascend and be below
-// MaxEvents; they may skip numbers. keys is not retained. An event with more than MaxKeys
-// keys counts as a possible match for every filter, as with AddUnkeyed.
+// Add records the keys of the event at offset within the block of events being indexed.
+// Offsets must ascend and be below MaxEvents; they may skip numbers. keys is not
+// retained. An event with more than MaxKeys keys counts as a possible match for every
+// filter, as with AddUnkeyed.
 func (b *Builder) Add(offset int, keys []uint64) {
 	if len(keys) > MaxKeys {
 		b.AddUnkeyed(offset)

@@ -6,9 +6,9 @@ import "slices"
 // takes to fetch one event and test it against a filter.
 const lookupsPerTest = 16
 
-// List is an inverted index of one block of events: for each search key (a hash by which
-// filters find an event), it lists the offsets within the block of the events that have
-// that key. It is immutable and refers to no event. Any goroutine.
+// List is an inverted index of one block of events: for each key, it lists the offsets
+// within the block of the events that have that key. It is immutable and refers to no
+// event. Any goroutine.
 type List struct {
 	keys    keyTable
 	starts  []uint32 // key number n has offsets[starts[n]:starts[n+1]]
@@ -24,9 +24,9 @@ func (l *List) Bytes() int {
 }
 
 // Select appends to dst the offsets, not below from, of the events that a filter may
-// match: ascending, and each once. candidates describes the filter as sets of search keys
-// (hashes that events are indexed under). A matching event has a key from each set, so it
-// is enough to use the set that selects the fewest events.
+// match: ascending, and each once. candidates describes the filter as sets of keys. A
+// matching event has a key from each set, so it is enough to use the set that selects the
+// fewest events.
 //
 // If served is false, nothing is appended and the reader must test every event:
 // the filter has no sets, or so many keys that testing is cheaper.

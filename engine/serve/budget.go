@@ -7,12 +7,12 @@ import (
 )
 
 // Budget is a shared limit on bytes, such as the bodies and unfinished messages
-// of all connections (R46). Any goroutine.
+// of all connections (R46). It charges them to holders, which are tenants. Any
+// goroutine.
 type Budget = share.Budget
 
-// NewBudget returns a budget of limit bytes, all of which a single holder (tenant) may
-// use. To limit each holder to a fair share, replace its field Undivided before
-// serving.
+// NewBudget returns a budget of limit bytes, all of which a single holder may use. To
+// limit each holder to a fair share, replace its field Undivided before serving.
 func NewBudget(limit int64) *Budget {
 	b := share.NewBudget(limit)
 	b.Undivided = func() bool { return true }
@@ -50,9 +50,9 @@ func (w *Worker) BudgetReason() string {
 	return fmt.Sprintf("pending input is larger than %d bytes in total or %d per WebSocket (fixed limit)", limit, limit/socketShare)
 }
 
-// ChargeTo charges all memory for the request's input to a holder (tenant), and returns
-// the holder's account. Call it inside Handler.Serve, before ReadBody or Park. Bytes
-// that TakeBudget reserves afterwards must be returned to that account, not with
+// ChargeTo charges all memory for the request's input to a holder, and returns the
+// holder's account. Call it inside Handler.Serve, before ReadBody or Park. Bytes that
+// TakeBudget reserves afterwards must be returned to that account, not with
 // Worker.GiveBudget.
 func (x *Exchange) ChargeTo(holder string) *share.Account {
 	x.charged = x.conn.w.cfg.Budget.Account(holder)

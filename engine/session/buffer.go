@@ -91,9 +91,9 @@ func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 	return true
 }
 
-// trimFirst drops the entry with the lowest sequence, and raises s.floor, the sequence
-// after which the buffer is complete, to it (R166). The entry's key for detecting
-// duplicates is forgotten too, so the same event may be buffered again (R161).
+// trimFirst drops the entry with the lowest sequence, and raises s.floor to it (R166).
+// The entry's key for detecting duplicates is forgotten too, so the same event may be
+// buffered again (R161).
 func (s *buffer) trimFirst() {
 	sl := s.order.removeFirst()
 	s.keys.remove(sl.key)

@@ -14,7 +14,8 @@
 // The package knows no protocol and does no I/O. A session is a string, and an event is
 // a stream.Entry. Two events are duplicates if their opaque 16-byte keys are equal. An
 // entry has two numbers: its Sequence is the publisher's numbering within the session,
-// and its Pos is its position in the log, which is the order of arrival.
+// and its Pos is its position in the log, which is the order of arrival. A Sequence has
+// an epoch, and in each epoch the numbering restarts at 0.
 //
 //	                 +--> log (all sessions, by Pos) --> live delivery
 //	event --> Put ---+
@@ -61,8 +62,9 @@
 // # Many readers with filters
 //
 // Readers with filters share an inverted index of the buffered entries, so that each
-// tests only the entries that may match (R3130). The package's only timer frees that
-// index when it is unused.
+// tests only the entries that may match (R3130). The index lists entries under hashes,
+// their search keys. A filter is described as sets of search keys: a matching event has
+// a key from each set. The package's only timer frees that index when it is unused.
 //
 // # Concurrency
 //

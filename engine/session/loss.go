@@ -39,9 +39,8 @@ func (b *Buffers) ExpectRewinds() { b.rewinds.Store(true) }
 // skipsAfterUnknown reports whether a reader that resumes after the sequence after may
 // have missed entries: the buffer has no entry at after, and next, the first entry to
 // replay, does not directly follow it. It is false, though, if after.Seq is negative, if
-// the session normally skips sequence numbers, or if next begins a new epoch (the
-// numbering restarts at 0) and after is s.floor, the sequence after which the buffer is
-// known to be complete.
+// the session normally skips sequence numbers, or if next begins a new epoch and after
+// is s.floor.
 func (s *buffer) skipsAfterUnknown(after, next stream.Sequence) bool {
 	for range s.order.equal(after) {
 		return false
@@ -94,8 +93,8 @@ func (b *Buffers) inheritLoss(s *buffer, e *stream.Entry, past eviction, returne
 // settleLoss handles a pending loss: NoteLoss has reported lost entries, and it is not
 // yet known whether they were this session's. If e skips a sequence number, that skip is
 // attributed to the loss, which is then no longer pending. The first entry of a new
-// epoch, where the numbering restarts at 0, counts as a skip only if it is the session's
-// first entry after the loss. Call it just before e is inserted.
+// epoch counts as a skip only if it is the session's first entry after the loss. Call it
+// just before e is inserted.
 func (s *buffer) settleLoss(e *stream.Entry) {
 	if s.loss.pending == 0 || !s.highest().Next().Less(e.Sequence) {
 		return
@@ -121,10 +120,9 @@ func (s *buffer) holeBefore(p point) bool {
 	return previous.Next().Less(p.Sequence)
 }
 
-// noteHoleAbove updates s.lastHole after e was inserted. A hole is a skip in the sequence
-// numbers that lost entries may explain. The lowest entry has no predecessor, so it is
-// compared with s.floor, the sequence after which the buffer is complete. If e is below
-// s.floor, the entry after e is now compared with e instead, which may reveal a new hole.
+// noteHoleAbove updates s.lastHole after e was inserted. The lowest entry has no
+// predecessor, so it is compared with s.floor. If e is below s.floor, the entry after e
+// is now compared with e instead, which may reveal a new hole.
 func (s *buffer) noteHoleAbove(e *stream.Entry) {
 	if s.loss.since == 0 || !e.Less(s.floor) {
 		return

@@ -115,10 +115,10 @@ func (m *Merge) Include(session string) {
 	}
 }
 
-// Next does a bounded amount of work, which yields an entry, a gap (a notice that a
-// session is missing entries) or neither. It returns false when the merge is finished.
-// Gaps that exist at the start are reported before the first entry. If entries are
-// dropped during the merge, that gap is reported before the session's next entry.
+// Next does a bounded amount of work, which yields an entry, a gap or neither. It
+// returns false when the merge is finished. Gaps that exist at the start are reported
+// before the first entry. If entries are dropped during the merge, that gap is reported
+// before the session's next entry.
 func (m *Merge) Next() (step Step, ok bool) {
 	switch {
 	case len(m.names) > 0:

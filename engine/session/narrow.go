@@ -8,18 +8,17 @@ import (
 )
 
 // Interest describes which entries and gaps a reader needs, so that a Merge can use the
-// index to skip the rest. Its fields describe filters as sets of search keys (hashes that
-// the index lists events under): a matching event has a key from each set. The sets are
-// shared and must not change.
+// index to skip the rest. Its fields describe filters as sets of search keys. The sets
+// are shared and must not change.
 type Interest struct {
 	// Entries are the keys of the reader's filter. Without any, nothing is left out.
 	Entries [][]uint64
 	// Gaps, if not empty, limits the gaps that the reader needs to those of sessions
 	// which hold an entry matching these keys.
 	Gaps [][]uint64
-	// AnyGap says that the reader only needs to know whether any session is missing
-	// entries (a gap), not which one. The gaps that exist when the Merge starts may then
-	// be reported as one Step with an empty Session. AnyGap is ignored if Gaps is set.
+	// AnyGap says that the reader only needs to know whether any session has a gap, not
+	// which one. The gaps that exist when the Merge starts may then be reported as one Step
+	// with an empty Session. AnyGap is ignored if Gaps is set.
 	AnyGap bool
 }
 
@@ -136,8 +135,8 @@ func (sh *shard) noteLossLocked(s *buffer) { sh.lost = max(sh.lost, s.lost, s.la
 // seek considers the entries with from <= Pos < before, and returns the one that arrived
 // first and the one with the lowest sequence. If the cursor is narrowed to the results of
 // an index search, seek first advances from to the next result. It skips nothing up to
-// the session's last hole (sequence numbers missing after a loss), because a hole is
-// reported only when the cursor reaches the entry after it.
+// the session's last hole, because a hole is reported only when the cursor reaches the
+// entry after it.
 func (c *cursor) seek(s *buffer, from, before stream.Pos) (first, lowest *stream.Entry, scanned int) {
 	if c.narrowed && from > s.lastHole {
 		for len(c.wanted) > 0 && c.wanted[0].before <= from {

@@ -24,8 +24,7 @@ type Replay struct {
 
 // Start begins a replay of the session's entries with Sequence > after (R165) and Pos <
 // before. before must not exceed the log's Next. A negative after.Seq means the start of
-// the epoch after.Epoch (a run of sequence numbers that counts from 0), and no gap is
-// then reported (R168).
+// the epoch after.Epoch, and no gap is then reported (R168).
 //
 // exhausted reports a gap: an entry that follows after is no longer held. earliest is
 // then the first sequence still available, to tell the consumer (R166, R167; R170 for an
@@ -126,8 +125,7 @@ func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int)
 
 // take appends the replay's remaining entries to dst, starting with e, which is at
 // position at in the buffer, and advances r.next. It stops after the replay's last entry,
-// at maxEntries or maxBytes, or before a skip in the sequence numbers that lost entries
-// may explain.
+// at maxEntries or maxBytes, or before a hole.
 func (r *Replay) take(s *buffer, at place, e *stream.Entry,
 	dst []*stream.Entry, maxEntries, maxBytes int,
 ) []*stream.Entry {

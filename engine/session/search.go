@@ -31,8 +31,7 @@ type Search struct {
 
 // Find begins an index search of the entries with Pos < before, where before is at most
 // the log's next position. candidates describes the reader's filter as sets of search
-// keys (hashes that the index lists events under): a matching event has a key from each
-// set. Find returns nil if the filter has no keys or too few readers have asked to
+// keys. Find returns nil if the filter has no keys or too few readers have asked to
 // justify an index. The reader should then scan all sessions. Any goroutine.
 func (b *Buffers) Find(candidates [][]uint64, before stream.Pos) *Search {
 	if len(candidates) == 0 {

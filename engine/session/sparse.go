@@ -27,9 +27,8 @@ func (s *buffer) makeSparse(past eviction, returned bool) {
 }
 
 // extendWhole applies to a session that normally skips sequence numbers and has lost
-// nothing. If e precedes all its other entries, it lowers s.floor, the sequence after
-// which the buffer is complete, to just before e. That can happen when two writers assign
-// the session's sequence numbers.
+// nothing. If e precedes all its other entries, it lowers s.floor to just before e. That
+// can happen when two writers assign the session's sequence numbers.
 func (s *buffer) extendWhole(e *stream.Entry) {
 	if s.whole && !s.floor.Less(e.Sequence) {
 		s.floor = stream.Sequence{Epoch: e.Epoch, Seq: e.Seq - 1}

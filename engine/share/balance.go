@@ -7,11 +7,11 @@ import (
 	"weak"
 )
 
-// balance is a Budget's record of the bytes reserved by one holder, such as a tenant. It
-// points to the Account weakly, so that the garbage collector reports when no caller uses
-// the account any more. Only then may the record be deleted. Deleting it as soon as it
-// holds zero bytes would be wrong: a request that has taken nothing yet would keep the
-// old account while later requests got a new one, and the holder would have two shares.
+// balance is a Budget's record of the bytes reserved by one holder. It points to the
+// Account weakly, so that the garbage collector reports when no caller uses the account
+// any more. Only then may the record be deleted. Deleting it as soon as it holds zero
+// bytes would be wrong: a request that has taken nothing yet would keep the old account
+// while later requests got a new one, and the holder would have two shares.
 type balance struct {
 	holder  string
 	held    *atomic.Int64 // changed only through a live Account
@@ -19,10 +19,9 @@ type balance struct {
 	budget  weak.Pointer[Budget] // weak, since a budget may lead to its accounts
 }
 
-// Account returns the account through which a holder, such as a tenant, reserves bytes of
-// the budget. Calls return the same account for as long as any caller keeps a reference
-// to it. The budget forgets a holder once it has no bytes reserved and its account is
-// unreferenced (R3507).
+// Account returns the account through which a holder reserves bytes of the budget. Calls
+// return the same account for as long as any caller keeps a reference to it. The budget
+// forgets a holder once it has no bytes reserved and its account is unreferenced (R3507).
 func (b *Budget) Account(holder string) *Account {
 	if a, _ := b.find(holder); a != nil {
 		return a
@@ -54,8 +53,8 @@ func (b *Budget) find(holder string) (*Account, *atomic.Int64) {
 }
 
 // forgetIfEmpty runs after an Account was garbage collected, and deletes the budget's
-// record of it, entry, unless bytes are still reserved. If the same holder (tenant) has a
-// newer account by then, that has its own record, which stays.
+// record of it, entry, unless bytes are still reserved. If the same holder has a newer
+// account by then, that has its own record, which stays.
 func (entry *balance) forgetIfEmpty() {
 	b := entry.budget.Value()
 	if b == nil {

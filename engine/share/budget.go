@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 )
 
-// Budget is a limit on bytes, with an [Account] for each holder (tenant). A holder can
-// allocate until it uses as much as remains free. So a single holder gets half of the
-// limit, n holders that grow together get 1/(n+1) of it each, and a holder that uses
-// little is the last to be refused (R1830).
+// Budget is a limit on bytes, with an [Account] for each holder. A holder can allocate
+// until it uses as much as remains free. So a single holder gets half of the limit, n
+// holders that grow together get 1/(n+1) of it each, and a holder that uses little is
+// the last to be refused (R1830).
 type Budget struct {
 	// Undivided, if set, reports whether there can be only one holder, which may then
 	// take everything. It must not block. Set it before use.
@@ -52,10 +52,10 @@ func (b *Budget) take(a *Account, n int64) bool {
 // Give returns n bytes that Take reserved.
 func (b *Budget) Give(n int64) { b.used.Add(-n) }
 
-// Account tracks the bytes that one holder, such as a tenant, has reserved in a Budget.
-// Checking for room and reserving are separate steps, so concurrent callers may all see
-// the same free room. HasRoom followed by Charge can therefore exceed the limit, whereas
-// Take never does.
+// Account tracks the bytes that one holder has reserved in a Budget. Checking for room
+// and reserving are separate steps, so concurrent callers may all see the same free
+// room. HasRoom followed by Charge can therefore exceed the limit, whereas Take never
+// does.
 type Account struct {
 	budget *Budget
 	holder string

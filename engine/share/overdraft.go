@@ -4,10 +4,10 @@ package share
 // itemBytes.
 //
 // In a budget with Overdraft, one item at a time may grow beyond the share of its holder
-// (the tenant that owns the account) and beyond the limit, provided that the holder's
-// other items use less than a quarter of the limit. So a budget can be smaller than the
-// largest item, whose size the caller must bound. While the item is that large, its
-// holder's other items are refused, and the other holders share half of the limit.
+// and beyond the limit, provided that the holder's other items use less than a quarter
+// of the limit. So a budget can be smaller than the largest item, whose size the caller
+// must bound. While the item is that large, its holder's other items are refused, and
+// the other holders share half of the limit.
 func (a *Account) TakeFor(itemBytes, n int64) bool {
 	b := a.budget
 	if !b.Overdraft {

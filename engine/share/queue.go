@@ -2,12 +2,12 @@ package share
 
 import "container/heap"
 
-// Queue orders items so that every flow (one tenant's items) gets an equal share of the
-// total cost. It implements self-clocked fair queueing (Golestani, 1994). Each item
-// gets a virtual finish time: its cost, added to the finish time of its flow's previous
-// item or of the item popped last, whichever is later. Pop returns the item that
-// finishes first. So a cheap item of an idle flow goes first, but a flow cannot save up
-// credit by being idle. A flow's items keep their order.
+// Queue orders items so that every [Flow] gets an equal share of the total cost. It
+// implements self-clocked fair queueing (Golestani, 1994). Each item gets a virtual
+// finish time: its cost, added to the finish time of its flow's previous item or of the
+// item popped last, whichever is later. Pop returns the item that finishes first. So a
+// cheap item of an idle flow goes first, but a flow cannot save up credit by being idle.
+// A flow's items keep their order.
 //
 // The zero value is an empty queue. The owner must bound its length.
 type Queue[T any] struct {
@@ -16,7 +16,8 @@ type Queue[T any] struct {
 	pushed uint64
 }
 
-// Flow is one holder's account in one Queue. The zero value has cost nothing.
+// Flow stands for one holder's items in one Queue, and records their cost. The zero
+// value has cost nothing.
 type Flow struct{ paidUntil int64 }
 
 // Push adds an item that will cost f so much, in any unit.
@@ -26,14 +27,13 @@ func (q *Queue[T]) Push(f *Flow, cost int64, item T) {
 	heap.Push(&q.items, dueItem[T]{f.paidUntil, q.pushed, item})
 }
 
-// Charge adds cost to the flow f (one tenant's items) without queueing an item: for work
-// that bypassed the queue, or whose cost was not known at Push. It delays the items that
-// f pushes later.
+// Charge adds cost to f without queueing an item: for work that bypassed the queue, or
+// whose cost was not known at Push. It delays the items that f pushes later.
 func (q *Queue[T]) Charge(f *Flow, cost int64) { f.paidUntil = max(f.paidUntil, q.now) + cost }
 
-// Lead returns how much more than its fair share the flow f (one tenant's items) has used
-// or queued, in units of cost. That is how far its virtual finish time (see Queue) is
-// ahead of that of the item popped last, or 0.
+// Lead returns how much more than its fair share f has used or queued, in units of cost.
+// That is how far its virtual finish time (see Queue) is ahead of that of the item popped
+// last, or 0.
 func (q *Queue[T]) Lead(f *Flow) int64 { return max(f.paidUntil-q.now, 0) }
 
 // Pop takes the item that is due first. The queue must not be empty.

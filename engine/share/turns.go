@@ -15,9 +15,9 @@ const (
 	// maxSuspended bounds how many pieces of work may be paused in Yield, because each
 	// keeps its goroutine and memory.
 	maxSuspended = 16
-	// A holder (tenant) counts as heavy when it has worked for heavyUse within usePeriod,
-	// which is a tenth of one execution slot's time. Only heavy holders are reported as
-	// throttled (see NewTurns), so that an ordinary short wait is not.
+	// A holder counts as heavy when it has worked for heavyUse within usePeriod, which is a
+	// tenth of one execution slot's time. Only heavy holders are reported as throttled (see
+	// NewTurns), so that an ordinary short wait is not.
 	heavyUse  = 100 * time.Millisecond
 	usePeriod = time.Second
 	// forgetAfter is how long an idle holder is remembered, together with the time
@@ -25,10 +25,10 @@ const (
 	forgetAfter = time.Minute
 )
 
-// Turns runs work in a fixed number of slots, and gives every holder (tenant) an equal
-// share of their time. A holder's work starts in the order of arrival. A holder may
-// have as many pieces of work started as there are slots, and no more, so a holder that
-// is alone can use all slots.
+// Turns runs work in a fixed number of slots, and gives every holder an equal share of
+// their time. A holder's work starts in the order of arrival. A holder may have as many
+// pieces of work started as there are slots, and no more, so a holder that is alone can
+// use all slots.
 //
 // Callers must bound the work that waits. Idle holders are forgotten while other work
 // runs (R3507).
@@ -68,8 +68,8 @@ type Turn struct {
 }
 
 // NewTurns returns a Turns that runs at most slots pieces of work at a time. held, which
-// may be nil, is called with the name of a holder (tenant) that is being throttled: it
-// has recently used much time, and had to wait for a holder that used less. held must not
+// may be nil, is called with the name of a holder that is being throttled: it has
+// recently used much time, and had to wait for a holder that used less. held must not
 // block or call the Turns.
 func NewTurns(slots int, held func(holder string)) *Turns {
 	return &Turns{slots: slots, held: held, holders: map[string]*holder{}}
@@ -98,11 +98,10 @@ func (t *Turns) Waiting(name string) int {
 }
 
 // Yield gives up the work's execution slot if the work has run for a Slice, so that
-// holders (tenants) that have used less time go first, and returns when the work has a
-// slot again. Before a Slice has passed, it only reads the clock. The work keeps its slot
-// if maxSuspended others are paused already. Long work should call it often, but never
-// while holding a lock that another holder's work may need. It does nothing on a nil
-// Turn.
+// holders that have used less time go first, and returns when the work has a slot again.
+// Before a Slice has passed, it only reads the clock. The work keeps its slot if
+// maxSuspended others are paused already. Long work should call it often, but never while
+// holding a lock that another holder's work may need. It does nothing on a nil Turn.
 func (turn *Turn) Yield() {
 	if turn == nil || time.Since(turn.began) < Slice {
 		return
@@ -165,9 +164,9 @@ func (t *Turns) passOnLocked(turn *Turn) (next *Turn) {
 	return next
 }
 
-// chargeLocked charges the holder (tenant) of the work turn for the time since that work
-// got its execution slot. If no other work was running or waiting, that time does not
-// move the holder back in the queue.
+// chargeLocked charges the holder of the work turn for the time since that work got its
+// execution slot. If no other work was running or waiting, that time does not move the
+// holder back in the queue.
 func (t *Turns) chargeLocked(turn *Turn) {
 	h, now := turn.holder, time.Now()
 	took := now.Sub(turn.began)
