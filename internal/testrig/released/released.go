@@ -20,6 +20,7 @@ const (
 	V110 = "c3186d3d07283d261383a7dcc91c6cfae75c6f0d"
 	V120 = "e85986e54466110c62efa74cbbdcaca70e4fea5b"
 	V130 = "f2eb02f17f6707692ee291f0d6268741aba6967c"
+	V140 = "f261867998d3fcb0c79a613d6ef95aab715464ab"
 )
 
 // buildTimeout bounds the wait for another test's build, which takes minutes with

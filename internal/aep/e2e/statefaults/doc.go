@@ -15,8 +15,8 @@
 //     deleted sessions included. A session and its paired OpenTelemetry session
 //     count once.
 //   - STATEFAULTS-6: an erased fleet stays gone, whichever version opens the log.
-//   - STATEFAULTS-7: during a rolling upgrade, a subscriber with a cursor gets every
-//     acknowledged event once, and in the same order as all others.
+//   - STATEFAULTS-7: during a rolling upgrade and the way back, a subscriber with a cursor
+//     gets every acknowledged event once, and in the same order as all others.
 //
 // To repeat a run's steps, pass its seed with -state.seed.
 //

@@ -8,19 +8,17 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrig/released"
 )
 
-// turn is one run of a relay on a log that 1.3.0 and this version share.
+// turn is one run of a relay on a log that a release and this version share.
 type turn struct {
 	erases bool   // it ends with the erasure of the second fleet
 	next   string // the program of the next run
 }
 
-// startTurns starts 1.3.0. Each version then opens what the other has written: without an
+// startTurns starts a release. Each version then opens what the other has written: without an
 // erasure, after the other's erasure, and after its own, when the name is in use again.
-func (w *world) startTurns() (*node, []turn) {
-	older := released.Program(w.t, released.V130)
+func (w *world) startTurns(older string) (*node, []turn) {
 	w.alike = older
 	w.settings = append(w.settings, "AEP_TOKEN="+token("plain"))
 	return w.start(older), []turn{
@@ -37,22 +35,22 @@ func (w *world) startTurns() (*node, []turn) {
 // Covers R810, R830, R3543 and R3544.
 func TestReleasedFilesOpenWholeAfterAnErasure(t *testing.T) {
 	t.Parallel()
-	checkErasuresAcrossVersions(t, newFileWorld)
+	fromRecentReleases(t, func(t *testing.T, older string) { checkErasuresAcrossVersions(t, older, newFileWorld) })
 }
 
 // Covers R810, R830, R3543 and R3545.
 func TestReleasedStreamsOpenWholeAfterAnErasureInCluster(t *testing.T) {
 	t.Parallel()
-	checkErasuresAcrossVersions(t, newClusterWorld)
+	fromRecentReleases(t, func(t *testing.T, older string) { checkErasuresAcrossVersions(t, older, newClusterWorld) })
 }
 
 // checkErasuresAcrossVersions checks STATEFAULTS-6. A relay that is killed after an erasure
 // may leave a checkpoint that still has the fleet.
-func checkErasuresAcrossVersions(t *testing.T, newWorld func(*testing.T) *world) {
+func checkErasuresAcrossVersions(t *testing.T, older string, newWorld func(*testing.T) *world) {
 	for name, endAfterErasure := range map[string]func(*world, *node){"stopped": (*world).stop, "killed": (*world).kill} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			n, turns := w.startTurns()
+			n, turns := w.startTurns(older)
 			for i, turn := range turns {
 				cursor := n.replay(fleets[0], "&cursor=now", "").lastID
 				asker := w.waiting(fmt.Sprint("asker", i))
@@ -82,8 +80,12 @@ func checkErasuresAcrossVersions(t *testing.T, newWorld func(*testing.T) *world)
 // Covers R2317, R3543 and R3545.
 func TestReleasedBucketsOpenWholeInCluster(t *testing.T) {
 	t.Parallel()
+	fromRecentReleases(t, checkBucketAcrossVersions)
+}
+
+func checkBucketAcrossVersions(t *testing.T, older string) {
 	s := newSite(t, "")
-	n, turns := s.startTurns()
+	n, turns := s.startTurns(older)
 	for i, turn := range turns {
 		s.waiting(fmt.Sprint("asker", i))
 		s.waitingIn(fleets[1], fmt.Sprint("customer", i))

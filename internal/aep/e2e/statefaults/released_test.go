@@ -10,16 +10,28 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
-// releases are the first two with a history, which a7348f6 lacks, and the latest two.
+// releases are the first two with a history, which a7348f6 lacks, and the latest three.
 var releases = []struct {
 	commit string
 	modern bool // it has cursors and rows, and takes OpenTelemetry
 	alike  bool // it has the same totals as this version
+	isSlow bool // only the slow tests run it
 }{
 	{commit: "54ad8439411d7a6f892f9381b8e61a5ce77dba70"},
 	{commit: released.V100, modern: true},
 	{commit: released.V120, modern: true},
-	{commit: released.V130, modern: true, alike: true},
+	{commit: released.V130, modern: true, alike: true, isSlow: true},
+	{commit: released.V140, modern: true, alike: true},
+}
+
+// fromRecentReleases runs a test with the previous release's program. The slow tests repeat it
+// with the release before that.
+func fromRecentReleases(t *testing.T, test func(t *testing.T, older string)) {
+	t.Run("1.4.0", func(t *testing.T) { test(t, released.Program(t, released.V140)) })
+	t.Run("1.3.0", func(t *testing.T) {
+		slow.Only(t)
+		test(t, released.Program(t, released.V130))
+	})
 }
 
 // Covers R810 and R830.
@@ -38,6 +50,9 @@ func TestReleasedStreamsOpenWholeInCluster(t *testing.T) {
 func checkUpgradeAndRollback(t *testing.T, newWorld func(*testing.T) *world) {
 	for _, release := range releases {
 		t.Run(release.commit[:7], func(t *testing.T) {
+			if release.isSlow {
+				slow.Only(t)
+			}
 			w := newWorld(t)
 			older := released.Program(t, release.commit)
 			if release.alike {
@@ -75,16 +90,15 @@ func checkUpgradeAndRollback(t *testing.T, newWorld func(*testing.T) *world) {
 // These are the steps of docs/reference/upgrading.md: one node at a time, forward and back.
 func TestARollingUpgradeInCluster(t *testing.T) {
 	t.Parallel()
-	t.Run("1.3.0", func(t *testing.T) { checkRollingUpgrade(t, released.V130) })
+	fromRecentReleases(t, checkRollingUpgrade)
 	t.Run("1.2.0", func(t *testing.T) {
 		slow.Only(t)
-		checkRollingUpgrade(t, released.V120)
+		checkRollingUpgrade(t, released.Program(t, released.V120))
 	})
 }
 
-func checkRollingUpgrade(t *testing.T, commit string) {
+func checkRollingUpgrade(t *testing.T, older string) {
 	w := newClusterWorld(t)
-	older := released.Program(t, commit)
 	nodes := []*node{w.start(older), w.start(older), w.start(older)}
 	for turn, next := range []string{current, current, current, older, older, older} {
 		i := turn % len(nodes)

@@ -14,7 +14,6 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrig/released"
 )
 
 const (
@@ -36,7 +35,11 @@ const (
 // Covers R801, R803, R830 and R2300.
 func TestARollingUpgradeUnderLoadInCluster(t *testing.T) {
 	t.Parallel()
-	older := released.Program(t, released.V130)
+	fromRecentReleases(t, checkRollingUpgradeUnderLoad)
+}
+
+// checkRollingUpgradeUnderLoad upgrades one node at a time, and then takes each back.
+func checkRollingUpgradeUnderLoad(t *testing.T, older string) {
 	s := newSite(t, "")
 	s.settings = append(s.settings, "SLUICE_HISTORY=256MiB")
 	l := &load{t: t, acknowledged: map[fleetSession]uint64{}, requests: map[route]int{}, deliveries: map[route]int{}}
@@ -47,11 +50,18 @@ func TestARollingUpgradeUnderLoadInCluster(t *testing.T) {
 	defer l.abort()
 	l.awaitWorkOnEachNode()
 
-	for i := range clusterNodes {
+	replace := func(i int, program string) {
 		s.stop(l.take(i))
 		l.awaitWorkOnEachNode()
-		l.put(i, s.start(current))
+		l.put(i, s.start(program))
+	}
+	for i := range clusterNodes {
+		replace(i, current)
 		s.awaitCommitOfSeveralBatches()
+		l.awaitWorkOnEachNode()
+	}
+	for i := range clusterNodes {
+		replace(i, older)
 		l.awaitWorkOnEachNode()
 	}
 
