@@ -99,9 +99,11 @@ func TestDistWithoutATag(t *testing.T) {
 	})
 	t.Run("team", func(t *testing.T) {
 		needSystemd(t)
-		isolate(t, "TestTeamFromThePackage", distVariable+"="+dist,
-			firstDistVariable+"="+makeReleasedDist(t, released.V100),
-			previousDistVariable+"="+makeReleasedDist(t, released.V130))
+		env := []string{distVariable + "=" + dist, firstDistVariable + "=" + makeReleasedDist(t, released.V100)}
+		for _, recent := range recentReleases {
+			env = append(env, recentDistPrefix+recent.commit+"="+makeReleasedDist(t, recent.commit))
+		}
+		isolate(t, "TestTeamFromThePackage", env...)
 	})
 }
 

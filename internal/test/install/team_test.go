@@ -25,10 +25,13 @@ import (
 
 // These name the directories of the packages. They are set only inside the namespaces.
 const (
-	distVariable         = "SLUICE_TEAM_DIST"
-	firstDistVariable    = "SLUICE_TEAM_FIRST_DIST"
-	previousDistVariable = "SLUICE_TEAM_PREVIOUS_DIST"
+	distVariable      = "SLUICE_TEAM_DIST"
+	firstDistVariable = "SLUICE_TEAM_FIRST_DIST"
+	recentDistPrefix  = "SLUICE_TEAM_DIST_" // a recent release's commit follows
 )
+
+// recentReleases are the previous release and the one before it.
+var recentReleases = []struct{ version, commit string }{{"1.4.0", released.V140}, {"1.3.0", released.V130}}
 
 const (
 	teamPage, installPage, upgradePage = "team.md", "reference/install.md", "reference/upgrading.md"
@@ -116,21 +119,23 @@ func TestTeamFromThePackage(t *testing.T) {
 		s.goBack(firstDist, dist)
 	})
 
-	t.Run("upgrade from 1.3.0 and back", func(t *testing.T) {
-		previousDist := os.Getenv(previousDistVariable)
-		if previousDist == "" {
-			t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", released.V130)
-		}
-		s := newServer(t, authority, previousDist)
-		s.follow(operator, teamPage, "Set up the server")
-		s.publish("before")
-		s.follow(operator, upgradePage, "Back up first")
-		s.download(dist)
-		contains(t, s.follow(operator, upgradePage, "Upgrade the relay"), "1 upgraded")
-		s.serves("before")
-		s.run(operator, "sudo sluice doctor --quick --service")
-		s.goBack(previousDist, dist)
-	})
+	for _, recent := range recentReleases {
+		t.Run("upgrade from "+recent.version+" and back", func(t *testing.T) {
+			recentDist := os.Getenv(recentDistPrefix + recent.commit)
+			if recentDist == "" {
+				t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", recent.commit)
+			}
+			s := newServer(t, authority, recentDist)
+			s.follow(operator, teamPage, "Set up the server")
+			s.publish("before")
+			s.follow(operator, upgradePage, "Back up first")
+			s.download(dist)
+			contains(t, s.follow(operator, upgradePage, "Upgrade the relay"), "1 upgraded")
+			s.serves("before")
+			s.run(operator, "sudo sluice doctor --quick --service")
+			s.goBack(recentDist, dist)
+		})
+	}
 
 	t.Run("own certificate and a socket that is not enabled", func(t *testing.T) {
 		s := newServer(t, authority, cmp.Or(firstDist, dist))
