@@ -106,8 +106,15 @@ func (r *Relay) startHeartbeat() time.Time {
 }
 
 // heartbeat probes the loops, so that a stuck one is noticed in time.
+//
+// It also wakes a loop that has unread events. An event does not wake a loop that has no match
+// for it, but counts against its fleet's admission window until every loop has read it.
 func (r *Relay) heartbeat() {
 	for _, w := range r.host.Workers {
-		r.server.Probe(w.Loop().ID)
+		if at, _, follows := w.Set().Reached(); follows && at < r.host.Events.Next() {
+			w.Loop().Wake()
+		} else {
+			r.server.Probe(w.Loop().ID)
+		}
 	}
 }
