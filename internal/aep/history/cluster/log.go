@@ -69,23 +69,33 @@ var (
 // Open connects, creates the stream if there is none, and starts the heartbeat.
 // Call it again if the error is ErrUnavailable.
 func Open(ctx context.Context, cfg Config) (*Log, error) {
-	cfg = cfg.withDefaults()
-	link := new(netLink)
-	nc, err := connect(cfg, link)
+	l, err := connectLog(cfg)
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{cfg: cfg, nc: nc, link: link, stream: cfg.Name, prefix: "sluice." + cfg.Name}
-	if l.js, err = jetstream.NewWithAPIPrefix(nc, l.apiPrefix()); err == nil {
-		err = l.join(ctx)
-	}
-	if err != nil {
-		nc.Close()
+	if err := l.join(ctx); err != nil {
+		l.nc.Close()
 		return nil, fmt.Errorf("open the JetStream stream %q: %w", l.stream, markUnavailable(err))
 	}
 	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
 	l.beating.Go(func() { l.keepBeating(ctx) })
 	l.beating.Go(func() { l.bucket.keepTrying(ctx) })
+	return l, nil
+}
+
+// connectLog returns a Log that has a connection, and has not looked at its stream yet.
+func connectLog(cfg Config) (l *Log, err error) {
+	cfg = cfg.withDefaults()
+	l = &Log{cfg: cfg, link: new(netLink), stream: cfg.Name, prefix: "sluice." + cfg.Name}
+	l.nc, err = connect(cfg, l.link)
+	if err != nil {
+		return nil, err
+	}
+	l.js, err = jetstream.NewWithAPIPrefix(l.nc, l.apiPrefix())
+	if err != nil {
+		l.nc.Close()
+		return nil, err
+	}
 	return l, nil
 }
 
