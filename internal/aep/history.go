@@ -14,8 +14,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// flushTime is how long a shutdown waits for events that are not stored yet.
-const flushTime = 2 * time.Second
+const (
+	// flushTime is how long a shutdown waits for events that are not stored yet.
+	flushTime = 2 * time.Second
+	// leaveTime is how much longer a cluster's node has for its last heartbeat (R4735).
+	leaveTime = time.Second
+)
 
 var errRestoring = errors.New("reading the history back")
 
@@ -114,6 +118,9 @@ func (r *running) closeHistory() error {
 	h := r.history.Load()
 	if h == nil {
 		return nil
+	}
+	if h.cluster != nil { // its calls wait for as long as any bytes move
+		defer time.AfterFunc(flushTime+leaveTime, h.cluster.GiveUp).Stop()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), flushTime)
 	defer cancel()

@@ -30,12 +30,15 @@ const (
 var (
 	errQuiet   = errors.New("no bytes have moved for 4 s")
 	errUnheard = errors.New("bytes arrive, but nothing that is sent reaches the server")
+	errGivenUp = errors.New("the node is stopping, and waits no longer")
 )
 
 // netLink is the way to NATS, across all connections.
 type netLink struct {
 	// interrupted is set when a connection ends, and when a heartbeat fails.
 	interrupted atomic.Bool
+	// isGivenUp ends the connection at its next sample, and allows no other.
+	isGivenUp atomic.Bool
 	// patience is how many samples the heartbeat that is on its way may take, or 0 without one.
 	patience atomic.Int64
 	// hasReceipt is set when a server confirms a part of an atomic batch, or a heartbeat ends.
@@ -56,6 +59,9 @@ func (k *netLink) expectAnswer(interval time.Duration) (end func()) {
 
 // Dial implements nats.CustomDialer.
 func (k *netLink) Dial(network, address string) (net.Conn, error) {
+	if k.isGivenUp.Load() {
+		return nil, errGivenUp
+	}
 	conn, err := net.DialTimeout(network, address, nats.DefaultTimeout)
 	if err != nil {
 		return nil, err
@@ -123,6 +129,9 @@ func (c *watchedConn) watch() {
 			unheard = 0
 		}
 		switch {
+		case c.link.isGivenUp.Load():
+			c.drop(errGivenUp)
+			return
 		case quiet >= quietSamples:
 			c.drop(errQuiet)
 			return

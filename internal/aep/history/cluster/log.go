@@ -194,6 +194,10 @@ func (l *Log) StopBeating(ctx context.Context) (last uint64, err error) {
 	return ack.Sequence, err
 }
 
+// GiveUp drops the connection for good, so that the calls that wait for it fail. A context cannot
+// do that: a write to a slow link blocks in the client, and holds its lock. GiveUp does not block.
+func (l *Log) GiveUp() { l.link.isGivenUp.Store(true) }
+
 // Close leaves the node list and disconnects.
 func (l *Log) Close() error {
 	l.closing.Do(func() {

@@ -141,7 +141,8 @@ func (n *Nodes) dropSilentLocked(now time.Time) {
 // are on their way.
 func (n *Nodes) Leave() {
 	if !n.leaving.Swap(true) {
-		_ = n.conn.Publish(n.leaveSubject(), []byte(n.id)) // the next heartbeat says it too
+		// The client's lock may be held by a write to a slow link. The next heartbeat says it too.
+		go func() { _ = n.conn.Publish(n.leaveSubject(), []byte(n.id)) }()
 	}
 }
 
