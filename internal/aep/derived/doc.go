@@ -215,6 +215,7 @@
 //   - erasure.go: dropping erased fleets. bucketview.go: keeping them out of the bucket.
 //   - catalog.go, catalogquery.go: summaries for which memory has no room.
 //   - upkeep.go, shrink.go: erasing summaries for their age, or for the catalog's size.
+//   - retire.go: retiring the fleets that have departed, and keeping a start from bringing them back.
 //
 // It knows no loop, socket or reader, and appends nothing to the live window.
 //

@@ -15,7 +15,7 @@ import (
 )
 
 // This file keeps the totals of usage in step with the history (R2304 to R2306). Apart from Lose,
-// size.go and the bucket*.go files, nothing else in this package calls package usage.
+// size.go, retire.go and the bucket*.go files, nothing else in this package calls package usage.
 
 // SettleUsage implements history.ItemSource.
 func (d *State) SettleUsage() {

@@ -96,7 +96,7 @@
 //
 //   - change.go: what an event adds, and when. receipt.go: what not to add again.
 //   - day.go, fleettotals.go, nodetotals.go: one day, one fleet, all fleets.
-//   - budget.go, memory.go: their memory. extent.go: since when they are complete.
+//   - budget.go, memory.go, release.go: their memory. extent.go: since when they are complete.
 //   - storage.go, load.go: the items of a checkpoint. bucket.go, push.go: those of a cluster's bucket.
 //
 // The contract is docs/protocols/usage.md.

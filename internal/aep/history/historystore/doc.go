@@ -18,7 +18,7 @@
 //
 //   - HISTORYSTORE-1: numbers increase by one and are never reused. Retention
 //     removes only the oldest rows of the log, or of a holder (shares.go), and only once a
-//     limit is exceeded (step.go).
+//     limit is exceeded (step.go) or they are an erased fleet's (forget.go).
 //   - HISTORYSTORE-2: transient groups are never written.
 //   - HISTORYSTORE-3: a deletion is recorded in its marker's transaction, and
 //     stays recorded until its events are in neither the file nor the WAL.
