@@ -119,13 +119,7 @@ func (s *server) claim(run string, now time.Time) (claimed string, err error) {
 		return "", nil // it is held or gone
 	}
 	defer unlock()
-	in, held := readRecord(run)
-	if held.IsZero() {
-		held = modified(run)
-	} else if !in.known() {
-		return "", nil // 1.4.0 does not touch its record
-	}
-	if isFresh(held, now) {
+	if mayBeHeld(run, now) {
 		return "", nil
 	}
 	logs := filepath.Join(run, logsDir)
@@ -154,6 +148,15 @@ func (s *server) claim(run string, now time.Time) (claimed string, err error) {
 		err = os.RemoveAll(run)
 	}
 	return claimed, err
+}
+
+// mayBeHeld reports whether a run directory without a visible lock may be in use.
+func mayBeHeld(run string, now time.Time) bool {
+	in, touched := readRecord(run)
+	if touched.IsZero() {
+		return isFresh(modified(run), now)
+	}
+	return !in.known() || mayRun(run, in, touched, now) // 1.4.0 does not touch its record
 }
 
 func hasEvents(run string) bool {

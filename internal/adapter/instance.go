@@ -34,6 +34,8 @@ type Instance struct {
 	SecretVariables string `json:"secret_env,omitempty"`
 	// Detached is [Config.Detached]. It is false in 1.1.0 and earlier: use [Instance.InForeground].
 	Detached bool `json:"detached,omitempty"`
+	// Device is that of the [RunDir], as the adapter sees it. It is zero if place is.
+	Device uint64 `json:"device,omitempty"`
 	place
 }
 

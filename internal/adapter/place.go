@@ -31,6 +31,7 @@ const (
 var (
 	recordCheck = time.Second // between an adapter's looks at its own record
 	touchAfter  = time.Minute
+	uptime      = platform.Uptime
 )
 
 // ErrNewSettings means that a detached adapter has stopped because the saved settings have
@@ -75,10 +76,30 @@ func RunDir(dir string) string {
 	// It is read first: an adapter removes a stale record before it takes the lock.
 	locked := isLocked(dir)
 	in, touched := readRecord(dir)
-	if in.isElsewhere() && (locked || isFresh(touched, diskTime(dir))) {
+	if in.isElsewhere() && (locked || mayRun(dir, in, touched, diskTime(dir))) {
 		return own
 	}
 	return dir
+}
+
+// mayRun reports whether the adapter of a record may be alive, although its run directory
+// is not visibly locked. On one machine, a successor need not wait for staleAfter (R4750).
+func mayRun(run string, in Instance, touched, now time.Time) bool {
+	if !isFresh(touched, now) {
+		return false
+	}
+	if in.Boot == here().Boot { // as in a container that was killed
+		wouldSeeLock := in.Device != 0 && in.Device == platform.Device(run)
+		return !wouldSeeLock
+	}
+	// A host's name need not be unique, but a living namesake would touch its record.
+	var theirs label
+	_ = readJSON(filepath.Join(run, logsDir, labelFile), &theirs)
+	host, _ := os.Hostname()
+	up := uptime()
+	predatesBoot := up > 0 && now.Sub(touched) > up
+	rebooted := predatesBoot && theirs.Host != "" && theirs.Host == host
+	return !rebooted
 }
 
 // makeRunDir creates the state directory and the [RunDir], and returns the latter.

@@ -75,6 +75,54 @@ func TestRunDirFollowsTheRecord(t *testing.T) {
 	}
 }
 
+func setUptime(tb testing.TB, d time.Duration) {
+	original := uptime
+	uptime = func() time.Duration { return d }
+	tb.Cleanup(func() { uptime = original })
+}
+
+// Covers R4750.
+func TestKilledAdapterOfThisMachineIsSucceededAtOnce(t *testing.T) {
+	setUptime(t, time.Minute)
+	container := place{here().Boot, "net:[1]"}
+	for name, c := range map[string]struct {
+		place                      place
+		age                        time.Duration
+		otherHost, otherMount, due bool
+	}{
+		"a reboot":                           {place: otherBoot, age: 2 * time.Minute, due: true},
+		"another host":                       {place: otherBoot, age: 2 * time.Minute, otherHost: true},
+		"another machine with the same name": {place: otherBoot, age: time.Second},
+		"a container":                        {place: container, otherHost: true, due: true},
+		"a container with its own locks":     {place: container, age: 2 * time.Minute, otherMount: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.start().hook("PreToolUse", "make")
+			dir := r.cfg.Dir
+			in, _ := readRecord(dir)
+			r.stop()
+			s := adopter(r)
+			in.place = c.place
+			if c.otherMount {
+				in.Device++
+			}
+			if c.otherHost {
+				s.label.Host += "2"
+			}
+			must(t, client.WritePrivateJSON(filepath.Join(dir, logsDir, labelFile), s.label))
+			must(t, client.WritePrivateJSON(filepath.Join(dir, instanceFile), in))
+			setAge(t, filepath.Join(dir, instanceFile), c.age)
+			if run := RunDir(dir); (run == dir) != c.due {
+				t.Errorf("the run directory is %s", run)
+			}
+			if claimed, err := s.claim(dir, time.Now()); (claimed != "") != c.due || err != nil {
+				t.Errorf("claimed %q, error %v", claimed, err)
+			}
+		})
+	}
+}
+
 // Covers R4681.
 func TestSecondMachineKeepsToItsSubdirectory(t *testing.T) {
 	r := newRig(t)
@@ -174,6 +222,7 @@ func TestAdapterSendsAnAbandonedLog(t *testing.T) {
 
 // Covers R4683.
 func TestOneOfSeveralAdoptersGetsALog(t *testing.T) {
+	setUptime(t, time.Hour)
 	r := newRig(t)
 	abandon(r, r.cfg.Dir, 9*time.Minute)
 	must(t, makeDir(filepath.Join(r.cfg.Dir, placesDir)))

@@ -18,6 +18,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 const readTimeout = 10 * time.Second
@@ -100,7 +101,7 @@ func Run(ctx context.Context, cfg Config) error {
 	defer func() { _ = listener.Close() }()
 	s.self = Instance{
 		PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text(), Build: build,
-		SecretVariables: cfg.SecretVariables, Detached: cfg.Detached, place: here(),
+		SecretVariables: cfg.SecretVariables, Detached: cfg.Detached, Device: platform.Device(runDir), place: here(),
 	}
 	defer s.removeRecord()
 	if err := errors.Join(saveHookKey(cfg), s.writeRecord()); err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 )
 
 var bootID = sync.OnceValue(func() string {
@@ -62,4 +63,20 @@ func Loopback() (boot, network string) {
 		return "", ""
 	}
 	return bootID(), network
+}
+
+// Uptime returns the time since the boot, sleep included, rounded up to a second.
+// It is zero if that is unknown.
+func Uptime() time.Duration {
+	var info syscall.Sysinfo_t
+	_ = syscall.Sysinfo(&info) // leaves zero
+	return time.Duration(info.Uptime) * time.Second
+}
+
+// Device numbers the mounted file system of a path, or is zero. Within one boot,
+// processes that get the same number see each other's locks there.
+func Device(path string) uint64 {
+	var stat syscall.Stat_t
+	_ = syscall.Stat(path, &stat) // leaves zero
+	return uint64(stat.Dev)
 }
