@@ -239,6 +239,8 @@ func (s *server) hasNewSettings() bool {
 	}
 	saved, err := LoadSettings(s.cfg.Dir)
 	saved.UnpackInvitation()
-	saved.HookKey = s.given.HookKey // each load invents one if the file has none
-	return err == nil && saved.Validate() == nil && saved != s.given
+	saved = saved.InEffect()
+	saved.Consent = s.cfg.Consent // an answer without an effect is not worth the waiting questions
+	saved.HookKey = s.cfg.HookKey // each load invents one if the file has none
+	return err == nil && saved.Validate() == nil && saved != s.cfg.Settings
 }

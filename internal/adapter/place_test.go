@@ -355,10 +355,13 @@ func TestDetachedAdapterNoticesNewSettings(t *testing.T) {
 	r := newRig(t)
 	r.cfg.Detached = true
 	r.cfg.Consent = Consent{URL: r.cfg.URL, Content: Yes}
-	s := &server{cfg: r.cfg, given: r.cfg.Settings}
+	s := &server{cfg: r.cfg}
+	s.cfg.Settings = r.cfg.InEffect()
 	invalid := r.cfg.Settings
 	invalid.Capture = "mistyped"
-	for _, saved := range []*Settings{nil, &invalid, &r.cfg.Settings} {
+	noToSay := r.cfg.Settings // which "install" saves without a restart, since nothing changes
+	noToSay.Consent.Say = No
+	for _, saved := range []*Settings{nil, &invalid, &noToSay, &r.cfg.Settings} {
 		if saved != nil {
 			must(t, saved.Save(r.cfg.Dir))
 		}

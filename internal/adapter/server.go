@@ -54,8 +54,7 @@ type server struct {
 	// immutable after construction
 	cfg      Config
 	self     Instance
-	given    Settings // cfg.Settings before the consent is applied
-	runDir   string   // see RunDir
+	runDir   string // see RunDir
 	label    label
 	relay    *client.Relay
 	redactor *redactor
@@ -78,7 +77,6 @@ type server struct {
 func Run(ctx context.Context, cfg Config) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	given := cfg.Settings
 	cfg.Settings = cfg.InEffect()
 	build := ThisBuild()
 	s, err := newServer(cfg, stop)
@@ -90,7 +88,6 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer unlock()
-	s.given = given
 	s.runDir = runDir
 	s.leaveSubdir()
 	s.label = s.newLabel()
