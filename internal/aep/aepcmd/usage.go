@@ -122,9 +122,13 @@ func (a *app) usageQuery(cmd *cli.Command) (url.Values, error) {
 		}
 	}
 	if query.Get(flagUsageZone) == localZone {
-		name, err := localZoneName(a.Lookup, systemZoneFile)
+		name, isRight, err := localZoneName(a.Lookup, systemZoneFile, systemMounts)
 		if err != nil {
 			return nil, fmt.Errorf("--%s %s: %w; name a zone such as America/Los_Angeles", flagUsageZone, localZone, err)
+		}
+		if !isRight {
+			fmt.Fprintf(a.Stderr, "sluice usage: cannot name this computer's time zone, because the file of %s holds another; "+
+				"these are days in %[1]s, so give --%s a zone such as America/Los_Angeles\n", name, flagUsageZone)
 		}
 		query.Set(flagUsageZone, name)
 	}

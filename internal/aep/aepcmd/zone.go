@@ -18,6 +18,8 @@ const (
 	localZone = "local"
 	// systemZoneFile is a link into the zone database, on Linux and on macOS.
 	systemZoneFile = "/etc/localtime"
+	// systemMounts lists this process's mounts on Linux: see proc_pid_mountinfo(5).
+	systemMounts = "/proc/self/mountinfo"
 	// maxZoneLinks is how many links may lead to the database.
 	maxZoneLinks = 8
 	// comparedDays covers both seasons of daylight saving time.
@@ -26,28 +28,53 @@ const (
 
 // localZoneName returns the IANA name of the zone that the variable TZ names, or else the
 // system's file. The relay needs a name, and Go's time.Local has none. lookup may be nil.
-func localZoneName(lookup func(string) (string, bool), systemFile string) (string, error) {
+// isRight is false if the file holds another zone than its name says.
+func localZoneName(lookup func(string) (string, bool), systemFile, mounts string) (name string, isRight bool, err error) {
 	source := systemFile
 	if lookup != nil {
 		if value, ok := lookup("TZ"); ok {
 			source = cmp.Or(strings.TrimPrefix(value, ":"), "UTC")
 		}
 	}
-	name := source
+	name = source
 	if filepath.IsAbs(source) {
-		name = zoneOfFile(source)
+		name = cmp.Or(mountedZone(source, mounts), zoneOfFile(source))
 	}
 	if !breakdown.IsZone(name) {
-		return "", fmt.Errorf("cannot tell this computer's time zone from %q", source)
+		return "", false, fmt.Errorf("cannot tell this computer's time zone from %q", source)
 	}
-	if !matchesName(source, name) {
-		return "", fmt.Errorf("cannot name this computer's time zone: the file of %s holds another zone, perhaps a mounted one", name)
+	return name, matchesName(source, name), nil
+}
+
+// mountedZone returns the name of the zone that is mounted over a file, or "". A container
+// gets its host's zone that way, and only the table of mounts has the path on the host.
+func mountedZone(file, mounts string) string {
+	const (
+		origin     = 3
+		mountPoint = 4
+	)
+	table, _ := os.ReadFile(mounts) // missing on other systems
+	actual, _ := os.Stat(file)      // nil is the same as no file
+	for line := range strings.Lines(string(table)) {
+		fields := strings.Fields(line)
+		if len(fields) <= mountPoint {
+			continue
+		}
+		// An upgrade of the host's database replaces the file, and the mount keeps the old one.
+		name, _ := zoneInPath(strings.TrimSuffix(fields[origin], "//deleted"))
+		if !breakdown.IsZone(name) {
+			continue
+		}
+		mounted, _ := os.Stat(fields[mountPoint])
+		if os.SameFile(mounted, actual) {
+			return name
+		}
 	}
-	return name, nil
+	return ""
 }
 
 // matchesName reports whether source, a file or a name, has had the offsets of the named
-// zone for the last year. A mount or a copy over a link changes the zone and keeps the name.
+// zone for the last year. A copy over a link changes the zone and keeps the name.
 func matchesName(source, name string) bool {
 	named, err := breakdown.LoadZone(name)
 	if err != nil {
@@ -84,8 +111,8 @@ func readZone(source string) (*time.Location, error) {
 // zoneOfFile follows links until a path is in a zone database, and returns "" if none is.
 func zoneOfFile(path string) string {
 	for range maxZoneLinks {
-		if _, name, ok := strings.Cut(path, "/zoneinfo/"); ok {
-			return strings.TrimPrefix(name, "posix/")
+		if name, ok := zoneInPath(path); ok {
+			return name
 		}
 		target, err := os.Readlink(path)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -100,4 +127,10 @@ func zoneOfFile(path string) string {
 		path = target
 	}
 	return ""
+}
+
+// zoneInPath returns the part of a path within a zone database, and whether it is in one.
+func zoneInPath(path string) (name string, ok bool) {
+	_, name, ok = strings.Cut(path, "/zoneinfo/")
+	return strings.TrimPrefix(name, "posix/"), ok
 }

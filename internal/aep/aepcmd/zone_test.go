@@ -21,7 +21,7 @@ func TestLocalZoneName(t *testing.T) {
 	fixture.NoError(t, os.WriteFile(filepath.Join(dir, "copy"), []byte("TZif"), 0o600))
 	f := func(want, file string, variables ...string) {
 		t.Helper()
-		got, err := localZoneName(cmdtest.Env(variables...).Lookup, filepath.Join(dir, file))
+		got, _, err := localZoneName(cmdtest.Env(variables...).Lookup, filepath.Join(dir, file), "")
 		if got != want || (err != nil) != (want == "") {
 			t.Errorf("%s with %q: %q, %v; want %q", file, variables, got, err, want)
 		}
@@ -49,7 +49,7 @@ func fixedZoneFile(hours uint32) []byte {
 }
 
 // Covers R4692.
-func TestLocalZoneMustMatchItsLink(t *testing.T) {
+func TestLocalZoneIsComparedWithItsName(t *testing.T) {
 	f := func(name string, hours uint32, matches bool) {
 		t.Helper()
 		dir := t.TempDir()
@@ -57,9 +57,9 @@ func TestLocalZoneMustMatchItsLink(t *testing.T) {
 		fixture.NoError(t, os.MkdirAll(filepath.Dir(target), 0o700))
 		fixture.NoError(t, os.Symlink(target, link))
 		fixture.NoError(t, os.WriteFile(link, fixedZoneFile(hours), 0o600))
-		got, err := localZoneName(nil, link)
-		if (err == nil) != matches || (got == name) != matches {
-			t.Errorf("%s with an offset of %d hours: %q, %v", name, hours, got, err)
+		got, isRight, err := localZoneName(nil, link, "")
+		if err != nil || got != name || isRight != matches {
+			t.Errorf("%s with an offset of %d hours: %q, %t, %v", name, hours, got, isRight, err)
 		}
 	}
 	f("Etc/UTC", 0, true)
@@ -68,4 +68,27 @@ func TestLocalZoneMustMatchItsLink(t *testing.T) {
 	f("Asia/Tokyo", 0, false)
 	f("Europe/London", 0, false) // right only in winter
 	f("Europe/London", 1, false)
+}
+
+// Covers R4751.
+func TestMountedZoneIsNamedByItsOrigin(t *testing.T) {
+	dir := t.TempDir()
+	link, target, table := filepath.Join(dir, "localtime"), filepath.Join(dir, "zoneinfo", "UTC"), filepath.Join(dir, "mountinfo")
+	fixture.NoError(t, os.Mkdir(filepath.Dir(target), 0o700))
+	fixture.NoError(t, os.Symlink(target, link))
+	fixture.NoError(t, os.WriteFile(target, fixedZoneFile(9), 0o600))
+	f := func(origin, mountPoint, want string) {
+		t.Helper()
+		mounts := "1 0 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 8:1 " + origin + " " + mountPoint + " ro - ext4 /dev/sda1 rw\n3 1\n"
+		fixture.NoError(t, os.WriteFile(table, []byte(mounts), 0o600))
+		got, isRight, err := localZoneName(nil, link, table)
+		if err != nil || got != want || isRight != (want == "Asia/Tokyo") {
+			t.Errorf("%s on %s: %q, %t, %v; want %q", origin, mountPoint, got, isRight, err, want)
+		}
+	}
+	f("/usr/share/zoneinfo/Asia/Tokyo", target, "Asia/Tokyo")
+	f("/usr/share/zoneinfo/Asia/Tokyo//deleted", target, "Asia/Tokyo")
+	f("/usr/share/zoneinfo/Asia/Tokyo", table, "UTC")
+	f("/usr/share/zoneinfo/Mars/Olympus", target, "UTC")
+	f("/etc/localtime", target, "UTC")
 }
