@@ -2820,24 +2820,29 @@ function connectThrough(agent, relay, settle) {
 	const created = /** @type {NodeJS.Process} */ (runtime).getBuiltinModule("node:diagnostics_channel").channel("net.client.socket");
 	created.subscribe(collect);
 	try {
-		agent.dispatch({ origin: relay.origin, path: healthPath(relay), method: "GET", headers: {} }, handler);
+		agent.dispatch({ origin: relay.origin, path: pathAt(relay, "/healthz"), method: "GET", headers: {} }, handler);
 	} finally {
 		created.unsubscribe(collect);
 	}
 	return sockets;
 }
 
-/** @param {URL} relay */
-const healthPath = ({ pathname }) => `${pathname.replace(/\/$/, "")}/healthz`;
+/** @param {URL} relay @param {string} route */
+const pathAt = ({ pathname }, route) => pathname.replace(/\/$/, "") + route;
 
-/** Fails unless a response to /healthz is the relay's (R50). @param {number | undefined} status @param {AsyncIterable<Uint8Array> | null} body */
-async function demandHealth(status, body) {
+/** @typedef {{status?: number, headers: Json, body: AsyncIterable<Uint8Array> | null}} Answer */
+
+/** Reports whether the answer to a request without a token is the relay's or its gateway's, and not the proxy's own (R4453). @param {Answer} answer */
+async function showsRelay({ status, headers, body }) {
 	let text = "";
 	for await (const chunk of body ?? []) {
 		text += Buffer.from(chunk).toString();
 		if (text.length > 4096) break;
 	}
-	if (status !== 200 || parse(text)?.ok !== true) throw new Error(`the answer to /healthz, with the status ${status}, is not the relay's`);
+	// A proxy refuses with 403 or 407, or asks for a login of another scheme.
+	if (status === 401) return /^(bearer\b|$)/i.test(headers["www-authenticate"] ?? "");
+	if (status === 426) return headers["access-control-allow-origin"] === "*";
+	return status === 200 && parse(text)?.ok === true;
 }
 
 /** The milliseconds that a direct connection has to open, at first. */
@@ -2888,7 +2893,7 @@ class Detour {
 		// So the relay must be up, and then still be out of direct reach. That holds for this one request or socket.
 		this.#isDirect = undefined;
 		signal.throwIfAborted();
-		await withChild(signal, (child) => within(isBunsFetch ? this.#probeByFetch(child) : this.#probeByTunnel(child), 10_000, child, "the request for /healthz"));
+		await withChild(signal, (child) => within(this.#probe(isBunsFetch, child), 10_000, child, "the request for /healthz"));
 		this.#patience = firstPatience;
 		this.isUsed = !await this.#opensDirectly();
 		this.#patience = firstPatience; // the attempt has doubled it
@@ -2932,21 +2937,34 @@ class Detour {
 		return hasOpened;
 	}
 
-	/** Fails unless the relay answers through a tunnel. It sends no token. @param {AbortSignal} signal */
-	async #probeByTunnel(signal) {
+	/** Fails unless the relay answers through the proxy. It sends no token. @param {boolean} isBunsFetch @param {AbortSignal} signal */
+	async #probe(isBunsFetch, signal) {
+		const statuses = [];
+		// A gateway may hide /healthz, or answer it by itself.
+		for (const route of ["/healthz", "/socket"]) {
+			const path = pathAt(this.relay, route);
+			const answer = await (isBunsFetch ? this.#getByFetch(path, signal) : this.#getByTunnel(path, signal));
+			if (await showsRelay(answer)) return;
+			statuses.push(answer.status);
+		}
+		throw new Error(`the answers to /healthz and /socket, with the statuses ${statuses.join(" and ")}, are not the relay's`);
+	}
+
+	/** @param {string} path @param {AbortSignal} signal @returns {Promise<Answer>} */
+	async #getByTunnel(path, signal) {
 		const socket = await this.#tunnel();
 		const answered = deferred();
-		const options = { createConnection: () => socket, path: healthPath(this.relay), headers: { Host: this.relay.host, "Cache-Control": "no-cache" } };
+		const options = { createConnection: () => socket, path, headers: { Host: this.relay.host, "Cache-Control": "no-cache" } };
 		this.#node.getBuiltinModule("node:http").get(options, answered.resolve).on("error", answered.reject);
 		onAbort(signal, () => socket.destroy());
 		const response = await answered.promise;
-		await demandHealth(response.statusCode, response);
+		return { status: response.statusCode, headers: response.headers, body: response };
 	}
 
-	/** The same for Bun's fetch, which needs no tunnel for plain HTTP. A proxy may allow only one of the two. @param {AbortSignal} signal */
-	async #probeByFetch(signal) {
-		const { status, body } = await fetch(this.relay.origin + healthPath(this.relay), { signal, redirect: "manual", headers: { "Cache-Control": "no-cache" }, ...this.#proxyRoute() });
-		await demandHealth(status, /** @type {any} */ (body));
+	/** Bun's fetch needs no tunnel for plain HTTP, and a proxy may allow only one of the two. @param {string} path @param {AbortSignal} signal @returns {Promise<Answer>} */
+	async #getByFetch(path, signal) {
+		const { status, headers, body } = await fetch(this.relay.origin + path, { signal, redirect: "manual", headers: { "Cache-Control": "no-cache" }, ...this.#proxyRoute() });
+		return { status, headers: Object.fromEntries(/** @type {any} */ (headers)), body: /** @type {any} */ (body) };
 	}
 
 	/** Opens a connection to the relay with CONNECT. */

@@ -179,7 +179,8 @@ func TestNodeSendsNoPlainTokenToAStrangerBehindTheProxy(t *testing.T) {
 	forEachUndici(t, "none", func(t *testing.T, p *undiciProgram) {
 		var probes atomic.Int64
 		stranger := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != "/prefix/healthz" || r.Header.Get("Authorization") != "" {
+			isProbe := r.URL.Path == "/prefix/healthz" || r.URL.Path == "/prefix/socket"
+			if !isProbe || r.Header.Get("Authorization") != "" {
 				t.Errorf("the stranger gets %s with %v", r.URL, r.Header)
 			}
 			switch probes.Add(1) % 3 {

@@ -5,7 +5,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
@@ -61,7 +65,11 @@ func TestARestartSendsNoTokenToTheProxy(t *testing.T) {
 // Covers R4453.
 func TestAProxysOwnAnswerEarnsNoToken(t *testing.T) {
 	forEachFallback(t, func(t *testing.T, team *team) {
+		statuses := []int{http.StatusOK, http.StatusUnauthorized, http.StatusForbidden, http.StatusUpgradeRequired}
+		var requests atomic.Int64
 		portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("WWW-Authenticate", `Basic realm="Bearer"`)
+			w.WriteHeader(statuses[int(requests.Add(1))%len(statuses)])
 			_, _ = io.WriteString(w, "<h1>Welcome</h1>")
 		}))
 		t.Cleanup(portal.Close)
@@ -69,8 +77,40 @@ func TestAProxysOwnAnswerEarnsNoToken(t *testing.T) {
 		job := team.joinPlain(p, testrelay.FixedPort(t))
 		job.emit("s", "session.started")
 		job.awaitProblem("unreachable")
-		if !p.wasUsed() || p.hasSeenToken() {
+		poll.Until(t, "the client has had each answer", func() bool { return int(requests.Load()) > len(statuses) })
+		if p.hasSeenToken() {
 			t.Errorf("the proxy has read from %s:\n%s", team.client, p.seen.String())
+		}
+	})
+}
+
+// Covers R4453.
+func TestAGatewayNeedNotPassHealthz(t *testing.T) {
+	forEachFallback(t, func(t *testing.T, team *team) {
+		team.start()
+		relay := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: team.plain})
+		// With 401, the gateway demands a token everywhere. Otherwise it answers only /healthz itself.
+		var status atomic.Int64
+		gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			own := int(status.Load())
+			lacksToken := own == http.StatusUnauthorized && r.Header.Get("Authorization") == ""
+			if lacksToken || r.URL.Path == "/healthz" {
+				w.WriteHeader(own)
+				return
+			}
+			relay.ServeHTTP(w, r)
+		}))
+		t.Cleanup(gateway.Close)
+		p := team.startProxy(gateway.Listener.Addr().String(), "")
+		job := team.joinPlain(p, testrelay.FixedPort(t))
+		for _, own := range []int{http.StatusUnauthorized, http.StatusNotFound, http.StatusOK} {
+			status.Store(int64(own))
+			p.disconnect()
+			session := strconv.Itoa(own)
+			job.emit(session, "session.started")
+			job.do("flush", nil)
+			job.do("sessions", nil)
+			team.wantTypes(session, "session.started")
 		}
 	})
 }

@@ -59,7 +59,7 @@ def connect(
 
     If no direct connection opens, the client uses HTTPS_PROXY or HTTP_PROXY, except
     for this machine and for the hosts in NO_PROXY. With plain http, the relay must first
-    answer GET /healthz through the proxy.
+    answer through the proxy without a token.
 
     max_pending bounds the bytes that the relay has not confirmed. A call fails after
     timeout seconds without progress. The relay sends a sign of life every heartbeat

@@ -151,21 +151,30 @@ class Dialer:
         return not await race.wait_for_last(head_start)
 
     async def _probe(self, proxy: Proxy) -> None:
-        """Raises an error unless the relay itself answers through the proxy (R50)."""
+        """Raises an error unless the relay or its gateway answers through the proxy."""
+        doubts = []
+        for path in ("/healthz", "/socket"):  # a gateway may hide or answer the first
+            doubt = await self._doubt_about(proxy, path)
+            if not doubt:
+                return
+            doubts.append(f"GET {path} got {doubt}")
+        raise ConnectionError(", and ".join(doubts))
+
+    async def _doubt_about(self, proxy: Proxy, path: str) -> str:
+        """Asks without a token. Describes the answer if it may be the proxy's own."""
         reader, writer = await asyncio.open_connection(sock=await self._tunnel(proxy))
-        lines = [f"GET {self._url.path}/healthz HTTP/1.1", f"Host: {self._url.netloc}"]
+        lines = [f"GET {self._url.path}{path} HTTP/1.1", f"Host: {self._url.netloc}"]
         try:
             writer.write("\r\n".join([*lines, "Connection: close", "", ""]).encode())
             body = await read_head(reader)
             health = decode(await body.read_all(_MAX_HEALTH_BYTES))
         except StatusError as error:  # its page may be the proxy's, so quote none of it
-            raise ConnectionError(f"GET /healthz got {error.status}") from None
+            return "" if _shows_relay(error) else str(error.status)
         except EOFError:
-            raise ConnectionError("GET /healthz got no answer") from None
+            raise ConnectionError(f"GET {path} got no answer") from None
         finally:
             writer.transport.abort()
-        if health.get("ok") is not True:
-            raise ConnectionError("the answer to GET /healthz is not the relay's")
+        return "" if health.get("ok") is True else "an answer that is not the relay's"
 
     async def _tunnel(self, proxy: Proxy) -> socket.socket:
         """Opens a tunnel with CONNECT (RFC 9110, section 9.3.6)."""
@@ -187,6 +196,16 @@ class Dialer:
             connection.close()
             raise
         return connection
+
+
+def _shows_relay(refusal: StatusError) -> bool:
+    """Reports whether a refusal is the relay's or its gateway's (R4453).
+
+    A proxy refuses with 403 or 407, or asks for a login of another scheme.
+    """
+    if refusal.status == 401:
+        return bool(re.match(r"bearer\b|$", refusal.challenge, re.IGNORECASE))
+    return refusal.status == 426 and refusal.is_from_relay
 
 
 async def _await_tunnel(connection: socket.socket) -> None:

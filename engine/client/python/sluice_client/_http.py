@@ -22,6 +22,7 @@ class StatusError(Exception):
         self.status = status
         self.target = headers.get("location", "").partition("?")[0][:200]
         self.retry_after = _seconds_until(headers.get("retry-after", ""))
+        self.challenge = headers.get("www-authenticate", "")
         self.code = string(answer, "error")
         self.is_from_relay = _is_from_relay(status, headers, answer)
         super().__init__(f"the relay answered {status} {detail[:500]}".strip())

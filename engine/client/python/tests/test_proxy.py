@@ -212,13 +212,15 @@ class Tunnels(unittest.IsolatedAsyncioTestCase):
             b'HTTP/1.1 200 OK\r\n\r\n{"ok":1}',
             b'HTTP/1.1 503 ann:secret\r\n\r\n{"ok":true,"detail":"ann:secret"}',
             b"HTTP/1.1 302 Found\r\nLocation: /ann:secret\r\n\r\n",
+            b"HTTP/1.1 401 No\r\nWWW-Authenticate: NTLM\r\n\r\n",
+            b'HTTP/1.1 403 No\r\n\r\n{"error":"blocked","detail":"ann:secret"}',
+            b"HTTP/1.1 426 No\r\n\r\n",
             b"ann:secret",
         ]:
-            self.requests.clear()
             with self.assertRaisesRegex(ConnectionError, "GET /healthz") as caught:
                 await self.dialer().dial()
             self.assertNotIn("secret", str(caught.exception))
-            self.assertEqual(len(self.requests), 1)
+        self.assertNotIn(True, self.tokens_seen())
 
     async def test_the_probe_keeps_the_path_prefix(self) -> None:
         self.page = b'HTTP/1.1 200 OK\r\n\r\n{"ok":true,"sessions":0}'
