@@ -26,7 +26,7 @@ type concurrency struct {
 	// Guarded by mu.
 	running int
 	spare   *time.Timer             // closes the idle connections; nil until it is needed
-	crowded time.Time               // when a request last needed room
+	crowded time.Time               // when a request was last refused beside another
 	endPoll context.CancelCauseFunc // ends the latest long poll; nil before the first
 }
 
@@ -66,7 +66,10 @@ func (p *peer) giveWay() {
 	c := &p.concurrency
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.crowded = time.Now()
+	// A gateway that has lost the relay also refuses a request that runs alone.
+	if c.running > 0 {
+		c.crowded = time.Now()
+	}
 	if c.endPoll != nil {
 		c.endPoll(errGaveWay)
 	}

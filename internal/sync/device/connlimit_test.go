@@ -3,10 +3,18 @@ package device
 import (
 	"context"
 	"errors"
+	"io"
+	"log"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httptrace"
+	"net/http/httputil"
+	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
@@ -51,32 +59,82 @@ func TestSyncWorksAtTheLimitOfAnAddress(t *testing.T) {
 	copyEverything(t, "tcp", newHouse(t, "SLUICE_MAX_CONNS_PER_IP=1").relay.Addr())
 }
 
-// Covers R4464.
-func TestLongPollGivesWay(t *testing.T) {
-	t.Parallel()
-	h := newHouse(t, "SLUICE_MAX_CONNS_PER_IP=1")
-	d := through(t, owner(t), "a", "tcp", h.relay.Addr())
+// holdLongPoll returns once a long poll has its connection. The channel gets the poll's error.
+func holdLongPoll(ctx context.Context, r *remote, cursor string) <-chan error {
+	connected, hasConnection := context.WithCancel(ctx)
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { hasConnection() }}
+	ended := make(chan error, 1)
+	go func() {
+		defer hasConnection()
+		_, _, err := r.wait(httptrace.WithClientTrace(ctx, trace), cursor, 10, patience)
+		ended <- err
+	}()
+	<-connected.Done()
+	return ended
+}
+
+// syncedRemote returns the relay and the cursor of a device that has nothing left to pull.
+func syncedRemote(t *testing.T, d *Device) (r *remote, cursor string) {
 	put(t, d, "first", "x")
 	synced(t, d)
 	rel, r, err := d.newLink(relayOf(t, d), false, nil).open()
 	if err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	wait := func() {
-		_, _, err := r.wait(t.Context(), rel.Cursor, 10, patience)
-		ended <- err
-	}
-	go wait()
-	poll.Within(patience, func() bool {
-		_, err = r.status(t.Context())
-		return err != nil || len(ended) > 0
+	return r, rel.Cursor
+}
+
+// Covers R4464.
+func TestLongPollGivesWay(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, "SLUICE_MAX_CONNS_PER_IP=1")
+	r, cursor := syncedRemote(t, through(t, owner(t), "a", "tcp", h.relay.Addr()))
+	r.concurrency.crowded = time.Time{} // the sync may have met the limit
+	// The long poll itself may be refused, if the sync has left a second connection.
+	poll.Until(t, "the long poll has kept a request out", func() bool {
+		ended := holdLongPoll(t.Context(), r, cursor)
+		_, err := r.status(t.Context())
+		if end := <-ended; err != nil || !errors.Is(end, errGaveWay) {
+			t.Fatalf("the request: %v; the long poll: %v", err, end)
+		}
+		return !r.concurrency.crowded.IsZero()
 	})
-	if end := <-ended; err != nil || !errors.Is(end, errGaveWay) {
-		t.Errorf("the request: %v; the long poll: %v", err, end)
-	}
-	wait()
-	if end := <-ended; !errors.Is(end, errGaveWay) {
+	if end := <-holdLongPoll(t.Context(), r, cursor); !errors.Is(end, errGaveWay) {
 		t.Errorf("the next long poll: %v", end)
+	}
+}
+
+// Covers R4464.
+func TestLongPollResumesAfterAGatewaysOutage(t *testing.T) {
+	t.Parallel()
+	relay := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: newHouse(t).relay.Addr()})
+	relay.ErrorLog = log.New(io.Discard, "", 0)
+	var isDown atomic.Bool
+	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		if isDown.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		relay.ServeHTTP(w, request)
+	}))
+	t.Cleanup(gateway.Close)
+	r, cursor := syncedRemote(t, through(t, owner(t), "a", "tcp", gateway.Listener.Addr().String()))
+
+	// Once requests have overlapped, a refusal may be due to a connection that has just closed.
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := holdLongPoll(ctx, r, cursor)
+	if _, err := r.status(ctx); err != nil {
+		t.Error(err)
+	}
+	cancel()
+	<-ended
+
+	isDown.Store(true)
+	if _, _, err := r.wait(t.Context(), cursor, 10, patience); err == nil {
+		t.Error("the long poll has passed a gateway without a relay")
+	}
+	isDown.Store(false)
+	if _, _, err := r.wait(t.Context(), cursor, 10, time.Second); err != nil {
+		t.Errorf("the long poll after the outage: %v", err)
 	}
 }
