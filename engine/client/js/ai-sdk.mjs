@@ -107,8 +107,15 @@ export class SluiceTransport {
 		for (;;) {
 			await abortable(tab.idle(), signal);
 			const { posts } = tab;
-			const { row } = await lookUp(tab.sluice, tab.session, { signal });
-			if (tab.posts === posts) return row;
+			try {
+				const { row } = await lookUp(tab.sluice, tab.session, { signal });
+				if (tab.posts === posts) return row;
+			} catch (error) {
+				signal?.throwIfAborted();
+				if (tab.posts !== posts) continue; // the SDK would show the error as that post's
+				for (const listener of tab.onFailedResume) listener();
+				throw error;
+			}
 		}
 	}
 }

@@ -28,6 +28,8 @@ export class Reading {
 	run;
 	/** Whether the SDK has got all of the run, and its end. */
 	isWhole = false;
+	/** @type {(() => void) | undefined} is set once the SDK has the reply's start */
+	#repeatStart;
 	#onOpen = () => {};
 	/** @type {Promise<void>} resolves when the run is known */
 	opened = new Promise((resolve) => { this.#onOpen = resolve; });
@@ -52,16 +54,23 @@ export class Reading {
 		this.#following.abort();
 	}
 
+	/** Has the SDK write the reply over a transcript's older copy of it. Any chunk does that, but the next may be long in coming (R4720). */
+	showAgain() {
+		if (!this.signal.aborted) this.#repeatStart?.();
+	}
+
 	/** @param {string} run @param {string} cursor @param {boolean} hasEarlier @returns {ReadableStream<UIMessageChunk>} */
 	open(run, cursor, hasEarlier) {
 		this.run = run;
 		this.#onOpen();
 		const chunks = this.#read(run, cursor, new Decoder(hasEarlier));
 		return new ReadableStream({
-			async pull(controller) {
+			pull: async (controller) => {
 				const next = await chunks.next();
-				if (next.done) controller.close();
-				else controller.enqueue(/** @type {UIMessageChunk} */ (next.value));
+				if (next.done) return controller.close();
+				const chunk = /** @type {UIMessageChunk} */ (next.value);
+				if (chunk.type === "start") this.#repeatStart = () => controller.enqueue({ type: "start", messageId: chunk.messageId });
+				controller.enqueue(chunk);
 			},
 			cancel: () => {
 				this.close();

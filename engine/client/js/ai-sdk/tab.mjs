@@ -19,6 +19,8 @@ export class Tab {
 	errorText;
 	/** @type {Set<() => void>} */
 	onInterrupt = new Set();
+	/** @type {Set<() => void>} */
+	onFailedResume = new Set();
 	/** @type {Set<(refusal: Refusal | undefined) => void>} */
 	onRefusal = new Set();
 	/** @type {{errorText: string, run?: string} | undefined} why the last prompt was refused, and the first run that was resumed after that */

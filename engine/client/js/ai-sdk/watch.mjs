@@ -33,6 +33,7 @@ export class Watch {
 	/** Whether the page may lack the transcript, or may have lost its prompt to an older one (R4631). */
 	#lacksMessages = true;
 	#isRefreshing = false;
+	#isAwaitingRelay = false;
 	#failures = 0;
 
 	/** @param {Tab} tab @param {WatchOptions} options */
@@ -49,7 +50,9 @@ export class Watch {
 		if (signal.aborted) return;
 		const show = () => this.#showQuestions();
 		const showRefusal = (/** @type {Refusal | undefined} */ refusal) => this.#showRefusal(refusal);
+		const resumeLater = () => void this.#refreshWhenReachable().catch(() => {}); // the watch has ended
 		tab.onInterrupt.add(show);
+		tab.onFailedResume.add(resumeLater);
 		if (this.#options.onRefusal) tab.onRefusal.add(showRefusal);
 		// At once, because React's next effect may begin a reading in the same task.
 		signal.addEventListener("abort", () => tab.readings.forEach((reading) => reading.close()));
@@ -60,6 +63,7 @@ export class Watch {
 			if (!signal.aborted) throw error;
 		} finally {
 			tab.onInterrupt.delete(show);
+			tab.onFailedResume.delete(resumeLater);
 			tab.onRefusal.delete(showRefusal);
 			this.#life.abort();
 		}
@@ -173,6 +177,19 @@ export class Watch {
 		if (!reading?.isWhole) this.#refresh();
 	}
 
+	/** The stream may outlast the outage that has failed a resume, and then nothing else repeats that (R4721). */
+	async #refreshWhenReachable() {
+		if (!this.#knowsRun || this.#isAwaitingRelay) return; // a refresh will follow anyway
+		const { sluice, session } = this.#tab;
+		const { signal } = this.#life;
+		this.#isAwaitingRelay = true;
+		for (let failures = 1; this.#isAwaitingRelay; failures++) {
+			await backOff(failures, signal);
+			this.#isAwaitingRelay = await lookUp(sluice, session, { signal }).then(() => false, () => true);
+		}
+		this.#refresh();
+	}
+
 	/** Has onChange called, one call at a time. */
 	#refresh() {
 		this.#isBehind = true;
@@ -191,6 +208,7 @@ export class Watch {
 			this.#isBehind = tab.busy.length > 0;
 			try {
 				const transcript = await this.#options.onChange();
+				for (const reading of tab.busy) reading.showAgain();
 				failures = 0;
 				this.#lacksMessages = tab.posts !== posts;
 				this.#isBehind ||= this.#lacksMessages;

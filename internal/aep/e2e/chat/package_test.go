@@ -49,7 +49,7 @@ func TestThePackageOutlastsDeploys(t *testing.T) {
 	runPackageCases(t, "package_deploys.mjs")
 }
 
-// Covers R4330, R4630, R4631, R4632, R4633.
+// Covers R4330, R4630, R4631, R4632, R4633, R4720, R4721.
 func TestThePageLosesNoPromptAndNoCall(t *testing.T) {
 	runPackageCases(t, "package_page.mjs")
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { tool } from "ai";
 import { z } from "zod";
-import { App, call, callsOf, chunks, gate, line, plain, say, streamSteps, until, user } from "./package_rig.mjs";
+import { App, call, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, until, user } from "./package_rig.mjs";
 
 const interrupted = "The reply was interrupted.";
 const file = /** @type {const} */ ({ type: "file", mediaType: "text/plain", url: "data:,hi" });
@@ -170,6 +170,66 @@ export const together = {
 		await sent;
 		loading.open();
 		await until(() => page.loads > 1 && page.lines()[1] === "One. Two.");
+	},
+
+	async "a transcript from the middle of a reply does not hide what has been written"() {
+		const app = new App();
+		const proceed = holdReply(app);
+		const page = await open(app);
+		const loading = gate();
+		page.delay = loading.opened;
+		const sent = page.chat.sendMessage({ text: "new" });
+		await until(() => page.lines()[1] === "One. " && textOf(app.saved[1]) === "One. ");
+		app.saved[1].parts = []; // as it was when the reply began
+		page.watch();
+		await until(() => page.loads === 1);
+		const before = page.chat.messages;
+		loading.open();
+		await until(() => page.chat.messages !== before && page.lines().join() === "new,One. ");
+		assert.equal(page.chat.status, "streaming");
+		proceed();
+		await sent;
+		assert.equal(page.lines().join(), "new,One. Two.");
+	},
+
+	async "a resume that has failed is repeated, although the watch has lost nothing"() {
+		const app = new App();
+		const proceed = holdReply(app);
+		const { link, sluice } = slowClient(app);
+		const page = await open(app, {}, { transport: { sluice } });
+		page.watch();
+		await until(() => page.loads === 2);
+		link.wait = () => Promise.reject(new Error("No answer."));
+		await app.post("go");
+		await until(() => page.loads === 3 && page.chat.error?.message === "No answer.");
+		link.wait = () => {};
+		await until(() => page.lines().join() === "go,One. " && page.chat.status === "streaming" && !page.chat.error);
+		proceed();
+	},
+
+	async "a resume that fails does not fail a prompt that has overtaken it"() {
+		const app = new App();
+		const proceed = holdReply(app);
+		const { link, sluice } = slowClient(app);
+		/** @type {unknown[]} */
+		const errors = [];
+		const page = await open(app, {}, { transport: { sluice }, chat: { onError: (/** @type {unknown} */ error) => errors.push(error) } });
+		const looking = gate();
+		const timeout = gate();
+		link.wait = async () => {
+			link.wait = () => {};
+			looking.open();
+			await timeout.opened;
+			throw new Error("No answer.");
+		};
+		const resumed = page.chat.resumeStream();
+		await looking.opened;
+		const sent = page.chat.sendMessage({ text: "go" });
+		await until(() => page.lines()[1] === "One. ");
+		timeout.open();
+		proceed();
+		await Promise.all([resumed, sent]);
+		assert.deepEqual([errors, page.lines()], [[], ["go", "One. Two."]]);
 	},
 
 	async "a returning tab runs the tools that are safe to repeat"() {
