@@ -80,6 +80,7 @@ func TestChatInChromium(t *testing.T) {
 	var line string
 	for script.Next(&line); line != "passed"; script.Next(&line) {
 		switch line {
+		case "busy":
 		case "kill":
 			relay.Kill()
 		case "start":

@@ -43,6 +43,8 @@ func TestChatInNext(t *testing.T) {
 
 	var line string
 	for script.Next(&line); line != "passed"; script.Next(&line) {
-		t.Log(line)
+		if line != "busy" {
+			t.Log(line)
+		}
 	}
 }

@@ -76,6 +76,7 @@ func runPackageCases(t *testing.T, cases string, access ...string) {
 	var line string
 	for script.Next(&line); line != "done"; script.Next(&line) {
 		switch line {
+		case "busy":
 		case "kill":
 			relay.Kill()
 		case "start":

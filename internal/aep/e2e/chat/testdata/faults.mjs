@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
 import { say } from "./site.mjs";
-import { button, Chat, eventually, options, shown } from "./user.mjs";
+import { button, Chat, eventually, exits, options, shown } from "./user.mjs";
 
 /** @import { User } from "./user.mjs" */
 
@@ -40,7 +40,10 @@ export async function siteOutage(alice) {
 	say("a tab that missed a turn while the site was down catches up");
 	const { site } = alice;
 	const chat = new Chat(alice, "site");
-	const tab = await chat.open();
+	let loads = 0;
+	const tab = await chat.open((page) => page.on("requestfinished", (request) => request.url() === chat.api && loads++));
+	// A prompt that overtakes the watch's second load is shown only with the site's help (R4631).
+	await eventually(() => loads >= 2, true);
 	await chat.send(tab, "Before … during");
 	await chat.streams("Before");
 	site.isDown = true;
@@ -65,7 +68,7 @@ export async function deploy(alice) {
 	await eventually(() => isUp(old.url), false);
 	old.child.send("proceed");
 	await chat.ends("finished", "Old … worker");
-	assert.deepEqual(await old.exited, [0, null]);
+	await exits(old.child, 0);
 	await chat.isSaved();
 
 	say("the next prompt goes to the new worker");
@@ -83,7 +86,7 @@ export async function deployDuringALongReply(alice) {
 	await chat.streams("Too");
 	const old = alice.site.remove("SIGTERM");
 	await chat.ends("failed", "Too", interrupted);
-	assert.deepEqual(await old.exited, [0, null]);
+	await exits(old.child, 0);
 	await chat.isSaved();
 	await chat.close();
 }
@@ -112,7 +115,7 @@ export async function deadWorker(alice) {
 	say("the worker comes back, and overwrites no later turn");
 	frozen.thaw();
 	frozen.child.kill("SIGTERM");
-	assert.deepEqual(await frozen.exited, [0, null]);
+	await exits(frozen.child, 0);
 	await chat.isSaved();
 	assert.deepEqual(site.payments, []);
 

@@ -1,13 +1,12 @@
 // Installs, builds and serves the example with Next.js.
 import { execFile, execSync, fork } from "node:child_process";
-import { once } from "node:events";
 import fs from "node:fs";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { copyExample, say } from "./site.mjs";
 import { eventually, options } from "./user.mjs";
 
-/** @typedef {{payments: string[], exited: Promise<unknown[]>, terminate: () => Promise<void>}} Server */
+/** @typedef {{payments: string[], child: import("node:child_process").ChildProcess, terminate: () => Promise<void>}} Server */
 
 const cwd = "app";
 const next = "node_modules/next/dist/bin/next";
@@ -35,9 +34,7 @@ export function install() {
 /** Fails on a warning too. @param {"--turbopack" | "--webpack"} bundler */
 export async function build(bundler) {
 	say(`next build ${bundler}`);
-	const progress = setInterval(() => say("still building"), 20_000); // the Go test gives up on a silent script
 	const { stdout, stderr } = await promisify(execFile)(process.execPath, [next, "build", bundler], { cwd, env });
-	clearInterval(progress);
 	if (/warning/i.test(stdout + stderr)) throw new Error(stdout + stderr);
 }
 
@@ -46,7 +43,6 @@ export async function serve(port) {
 	const execArgv = ["--import", "data:text/javascript,process.on('disconnect', () => process.exit())"];
 	const child = fork(next, ["start", "--hostname", "127.0.0.1", "--port", port], { cwd, env, execArgv, silent: true });
 	if (!child.stdout || !child.stderr) throw new Error("the server has no pipes");
-	const exited = once(child, "exit");
 	/** @type {string[]} */
 	const payments = [];
 	createInterface(child.stdout).on("line", (line) => line.startsWith("paid ") && payments.push(line));
@@ -59,5 +55,5 @@ export async function serve(port) {
 		child.kill("SIGTERM");
 		await eventually(isUp, false);
 	}
-	return { payments, exited, terminate };
+	return { payments, child, terminate };
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { chromium } from "playwright-core";
 import { build, install, pause, proceed, serve } from "./next_app.mjs";
 import { say, Site } from "./site.mjs";
-import { button, Chat, options, signIn } from "./user.mjs";
+import { button, Chat, exits, options, signIn } from "./user.mjs";
 
 /** @import { Server } from "./next_app.mjs" */
 
@@ -59,7 +59,7 @@ async function deploys(chat, first) {
 	const second = await serve(port);
 	proceed();
 	await chat.ends("finished", "Old … server");
-	assert.deepEqual(await first.exited, [143, null]);
+	await exits(first.child, 143);
 	await chat.isSaved();
 
 	say("an approval reaches the only server while it drains");
@@ -68,7 +68,7 @@ async function deploys(chat, first) {
 	await second.terminate();
 	await button(tab, "Allow").click();
 	await chat.ends("finished", refunded);
-	assert.deepEqual(await second.exited, [143, null]);
+	await exits(second.child, 143);
 	assert.deepEqual(second.payments, ["paid 5 euros to alice"]);
 	await serve(port);
 	await chat.isSaved();

@@ -6,13 +6,17 @@ if (typeof WebSocket !== "function") { // Node 20
 	const { status } = spawnSync(process.execPath, ["--experimental-websocket", "--no-warnings", ...process.argv.slice(1)], { stdio: "inherit" });
 	process.exit(status);
 }
+setInterval(() => console.log('"busy"'), 10_000); // the Go test gives up on a silent script
 execFileSync(`${root}/.ci/packaging/npm`, ["0.0.1", "."]);
 execFileSync("tar", ["-xzf", "sluice-relay-client-0.0.1.tgz", "--strip-components=1"]);
+
+/** For a case that hangs. A busy machine needs far longer for all cases together than for one wait. */
+const caseTime = 180_000;
 
 /** @param {[string, () => Promise<void>]} entry */
 async function run([name, test]) {
 	if (!name.includes(only)) return;
-	const timeout = new Promise((_, reject) => setTimeout(reject, 55_000, new Error("timed out")));
+	const timeout = new Promise((_, reject) => setTimeout(reject, caseTime, new Error("timed out")));
 	await Promise.race([test(), timeout]).catch((error) => console.log(JSON.stringify(`${name}: ${error.stack}`)));
 }
 

@@ -8,8 +8,14 @@ import { createInterface } from "node:readline";
 
 /** @typedef {[file: string, before: string, after: string]} Edit */
 
+/** In milliseconds, for one wait. */
+export const patience = 50_000;
+
 /** Names the next step, or tells the Go test what to do with the relay. @param {string} line */
 export const say = (line) => console.log(JSON.stringify(line));
+
+// The Go test gives up on a silent script, but a step has many waits, and each has its own limit.
+setInterval(say, 10_000, "busy").unref();
 
 /** @param {net.Server} server */
 async function listen(server) {
@@ -36,6 +42,7 @@ export function copyExample({ root, key }, dir, edits) {
 
 /** Installs the example for Hono, and builds its page. @param {{root: string, key: string, bundle: string}} options @param {string} dir @param {Edit[]} edits */
 export function install(options, dir, edits = []) {
+	say(`installing ${dir}`); // no timer runs meanwhile
 	copyExample(options, dir, edits);
 	execSync(`../node_modules/.bin/${options.bundle}`, { cwd: dir, stdio: "pipe" });
 }
@@ -67,12 +74,11 @@ export async function startNetwork(relay) {
 async function startWorker(dir, relay, payments) {
 	const child = fork("../paced.mjs", { cwd: dir, env: { SLUICE_URL: relay, PORT: "0" }, silent: true });
 	if (!child.stdout || !child.stderr) throw new Error("the worker has no pipes");
-	const exited = once(child, "exit");
 	createInterface(child.stderr).on("line", (line) => /^\S/.test(line) && say(`worker: ${line}`));
 	const lines = createInterface(child.stdout);
-	const [url] = await once(lines, "line");
+	const [url] = await once(lines, "line", { signal: AbortSignal.timeout(patience) });
 	lines.on("line", (line) => payments.push(line));
-	return { url, child, exited };
+	return { url, child };
 }
 
 /** The load balancer. Each prompt goes to a worker that did not take the one before, if there is one. */

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
+import { patience } from "./site.mjs";
 
 /** @import { Browser, Page } from "playwright-core" */
 /** @import { Site } from "./site.mjs" */
 /** @typedef {Awaited<ReturnType<typeof signIn>>} User */
 
-const patience = 50_000;
 /** @type {{root: string, key: string, bundle: string, relay: string, devtools: string, slow: boolean}} */
 export const options = JSON.parse(process.argv[2]);
 /** @type {typeof import("@sluice-relay/client")} */
@@ -22,6 +22,9 @@ export async function eventually(read, want) {
 	}
 	assert.deepEqual(await read(), want);
 }
+
+/** Waits until a process has ended with this status. @param {import("node:child_process").ChildProcess} child @param {number} status */
+export const exits = (child, status) => eventually(() => [child.exitCode, child.signalCode], [status, null]);
 
 /** Returns a user's browser, and a client with her token. @param {Browser} browser @param {Site} site @param {string} name */
 export async function signIn(browser, site, name) {
