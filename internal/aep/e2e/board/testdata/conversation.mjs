@@ -144,7 +144,11 @@ export async function conversationIsFollowed() {
 	const page = await openSession();
 	/** @param {string} selector */
 	const topOf = (selector) => page.evaluate((one) => document.querySelector(one)?.getBoundingClientRect().top ?? NaN, selector);
-	const lastCall = () => page.locator(".part:last-child > :last-child", { hasText: `step ${calls};` }).waitFor();
+	// It waits for the call's end too. A locator would search the whole page at each try.
+	const lastCall = () => until(() => page.evaluate((command) => {
+		const last = document.querySelector("#entries > :last-child")?.lastElementChild;
+		return last?.matches("[data-outcome=done]") && last.checkVisibility() && last.textContent?.includes(command);
+	}, `step ${calls};`));
 	const isAtEnd = async () => (await topOf("#say")) < 844 && (await topOf(".part:last-child > :last-child")) > 100;
 	await lastCall();
 	await work(10);
@@ -167,8 +171,11 @@ export async function conversationIsFollowed() {
 	assert(await isAtEnd());
 
 	// Beyond 5,000 events the oldest leave, and one more event redraws one entry.
-	for (let i = 0; i < 12; i++) await work(200);
-	await lastCall();
+	// The page stays less than 200 events behind, or a stall that makes it reconnect would empty it (R3701).
+	for (let i = 0; i < 25; i++) {
+		await work(96);
+		await lastCall();
+	}
 	assert(await isAtEnd());
 	assert.match(await page.locator("#timeline-note").innerText(), /run sluice timeline/);
 	const changed = await page.evaluateHandle(() => {
