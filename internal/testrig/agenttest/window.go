@@ -83,11 +83,25 @@ func (win *Window) Play(steps ...scriptmodel.Step) (prompt string) {
 func (win *Window) Type(line string) {
 	win.w.Helper()
 	time.Sleep(keyPause)
-	before := strings.Count(win.Screen(), line)
-	win.tmux("send-keys", "-l", line)
-	win.w.Await("the echo of "+line, func() bool { return strings.Count(win.Screen(), line) > before })
+	screen := win.Screen()
+	head := commandHead.FindString(line)
+	typed := ""
+	for _, keys := range []string{head, line[len(head):]} {
+		if keys == "" {
+			continue
+		}
+		win.tmux("send-keys", "-l", "--", keys)
+		typed += keys
+		echo := strings.TrimSpace(typed)
+		before := strings.Count(screen, echo)
+		win.w.Await("the echo of "+echo, func() bool { return strings.Count(win.Screen(), echo) > before })
+	}
 	win.Press("Enter")
 }
+
+// commandHead matches a slash command up to its next slash. Until Codex has
+// shown the head, its menu may be open, where a slash completes the command.
+var commandHead = regexp.MustCompile(`^/[^/]*`)
 
 // Press presses keys, by tmux's names: "Enter", "Escape", "Down", "BTab", "C-c", "2".
 func (win *Window) Press(keys ...string) {
