@@ -81,7 +81,9 @@ func (s *socket) greet(ctx context.Context, hello object, rights []string) error
 	}
 	if reply.text("type") != "hello" {
 		code := reply.text("code")
-		if reply.text("type") != "error" || isTemporary(reply, code == "" || code == "unavailable" || code == "limit-exceeded") {
+		mayPass := isTemporary(reply, code == "" || code == "unavailable" || code == "limit-exceeded")
+		wasLate := code == "hello-required" // relays up to 1.3.0 call that final (R4725)
+		if reply.text("type") != "error" || mayPass || wasLate {
 			_, _ = s.read(ctx) // a closing may follow, and name a wait
 			return &retryError{fmt.Errorf("no hello from the relay: %s", explain(reply)), s.retry}
 		}

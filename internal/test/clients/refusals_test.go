@@ -164,9 +164,16 @@ func TestAnAsynchronousCallbackRunsButIsNotAwaited(t *testing.T) {
 	})
 }
 
+const plainHello = `{"type":"hello","aep":"0.1"}`
+
 // startRefuser imitates a relay's socket. It calls refuse for its first events, takes
 // the others, and counts them all.
 func startRefuser(t *testing.T, first int64, refuse func(c *websocket.Conn, id string)) (url string, events *atomic.Int64) {
+	return startGreeter(t, first, refuse, func() string { return plainHello })
+}
+
+// startGreeter is like startRefuser, and answers each hello with what greet returns.
+func startGreeter(t *testing.T, first int64, refuse func(c *websocket.Conn, id string), greet func() string) (url string, events *atomic.Int64) {
 	events = new(atomic.Int64)
 	server := startRecorder(t, func(w http.ResponseWriter, r *http.Request) {
 		c, err := websocket.Accept(w, r, nil)
@@ -185,7 +192,11 @@ func startRefuser(t *testing.T, first int64, refuse func(c *websocket.Conn, id s
 			}
 			switch frame.Type {
 			case "hello":
-				writeFrame(t, c, `{"type":"hello","aep":"0.1"}`)
+				reply := greet()
+				writeFrame(t, c, reply)
+				if reply != plainHello {
+					_ = c.Close(websocket.StatusProtocolError, "")
+				}
 			case "ping":
 				writeFrame(t, c, `{"type":"pong","t":`+string(frame.T)+`}`)
 			default:
@@ -221,6 +232,28 @@ func TestTheErrorFrameSaysWhetherToResend(t *testing.T) {
 			if wasResent := events.Load() > 1; wasResent != isTemporary || (err == nil) != isTemporary {
 				t.Errorf("%s: close gives %+v after %d copies", members, err, events.Load())
 			}
+		}
+	})
+}
+
+// Covers R4725.
+func TestALateHelloIsRepeated(t *testing.T) {
+	const late = `{"type":"error","code":"hello-required","detail":"the first message must be hello"`
+	refusals := []string{late + `}`, late + `,"temporary":false}`} // of 1.2.0 and of 1.3.0
+	forEachClient(t, func(t *testing.T, team *team) {
+		var hellos atomic.Int64
+		url, events := startGreeter(t, 0, nil, func() string {
+			if n := int(hellos.Add(1)); n <= len(refusals) {
+				return refusals[n-1]
+			}
+			return plainHello
+		})
+		d := team.driver()
+		d.do("connect", object{"url": url})
+		d.emit("s", "session.started")
+		d.do("close", nil)
+		if events.Load() == 0 {
+			t.Error("the event has not arrived")
 		}
 	})
 }

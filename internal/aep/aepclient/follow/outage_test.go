@@ -49,10 +49,11 @@ func TestStreamOutlastsWhatPasses(t *testing.T) {
 	}
 }
 
-// Covers R3321 and R3322.
+// Covers R3321, R3322 and R4725.
 func TestSocketOutlastsWhatPasses(t *testing.T) {
 	connections := [][]string{
 		{`{"type":"closing","retry_ms":90000}`, `{"type":"error","code":"limit-exceeded","temporary":true}`},
+		{`{"type":"error","code":"hello-required","temporary":false}`},
 		{`{"type":"hello","capabilities":{"experimental":{"heartbeat_ms":10}}}`},
 		{relaytest.Event{ID: "a", Session: "s"}.JSON()},
 	}

@@ -189,6 +189,22 @@ func TestHelloIsRepeatedWhileTheRelayIsUnavailable(t *testing.T) {
 	}
 }
 
+// Covers R4725.
+func TestALateHelloIsRepeated(t *testing.T) {
+	const late = `"code":"hello-required","detail":"the first message must be hello"`
+	refusals := []string{late, late + `,"temporary":false`} // of 1.2.0 and of 1.3.0
+	relay := &scripted{script: func(id string, repeats int) string {
+		if id == "hello" && repeats < len(refusals) {
+			return refusals[repeats]
+		}
+		return ""
+	}}
+	stats, err := relay.run(t, Options{}, events("s", 0, 3)...)
+	if err != nil || stats.Events != 3 {
+		t.Errorf("%+v: %v", stats, err)
+	}
+}
+
 // R2421: the event that renews a claim does not overtake unconfirmed ones.
 func TestReconnectingKeepsTheOrder(t *testing.T) {
 	relay := &scripted{script: func(id string, repeats int) string {

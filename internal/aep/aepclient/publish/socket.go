@@ -11,6 +11,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/exactjson"
@@ -204,7 +205,7 @@ func dialWire(ctx context.Context, relay *client.Relay, h hello, wire *transport
 }
 
 // greet exchanges hellos. An error frame before the relay's hello is final
-// (R306), unless the relay is only short of room.
+// (R306), unless the relay is only short of room or the hello was late.
 func (c *socketConn) greet(ctx context.Context, h hello) error {
 	text, err := json.Marshal(h)
 	if err != nil {
@@ -223,7 +224,8 @@ func (c *socketConn) greet(ctx context.Context, h hello) error {
 			c.hello = m.extensions()
 			return nil
 		case "error":
-			if m.isTemporary() {
+			// The hello went first, so it was late. Relays up to 1.3.0 call that final (R4725).
+			if m.isTemporary() || m.Code == aep.CodeHelloRequired {
 				return fmt.Errorf("the relay says %s", m.why())
 			}
 			return fmt.Errorf("%w: the relay says %s", ErrFinal, m.why())
