@@ -18,6 +18,7 @@ from ._errors import Report, SluiceError, require
 from ._events import HOST, Event, child, decode, encode, string
 from ._guard import Guard
 from ._http import Body, StatusError, read_head
+from ._tcp import has_succeeded
 from ._waiting import ClockJumped, Progress, call_on, is_current, watch
 from ._wire import Wire
 
@@ -234,9 +235,26 @@ class Relay:
         tcp = await self.dialer.dial()
         tls = self.access.tls
         name = self.dialer.host if tls else None
-        return await self._handshake(
-            asyncio.open_connection(sock=tcp, ssl=tls, server_hostname=name)
-        )
+        has_begun = False
+
+        async def open_stream() -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+            nonlocal has_begun
+            has_begun = True  # from here on, asyncio closes tcp after a failure
+            return await asyncio.open_connection(
+                sock=tcp, ssl=tls, server_hostname=name
+            )
+
+        opening = asyncio.create_task(open_stream())
+        try:
+            return await self._handshake(opening)
+        except BaseException:
+            # The wait may end before the task's first step, or just after its last.
+            if not has_begun:
+                tcp.close()
+            elif has_succeeded(opening):
+                _, writer = opening.result()
+                writer.transport.abort()
+            raise
 
     async def _open_websocket(self, token: str) -> Wire:
         tcp = await self.dialer.dial()

@@ -64,8 +64,8 @@ class Race:
             await asyncio.wait(running, timeout=left, return_when="FIRST_COMPLETED")
 
 
-def has_succeeded(attempt: Attempt) -> bool:
-    return attempt.done() and not attempt.cancelled() and not attempt.exception()
+def has_succeeded(task: asyncio.Task[Any]) -> bool:
+    return task.done() and not task.cancelled() and not task.exception()
 
 
 def _result_of(attempt: Attempt) -> socket.socket | None:

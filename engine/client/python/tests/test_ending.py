@@ -6,13 +6,19 @@ The suite in internal/test/clients covers what the three clients have in common.
 import asyncio
 import os
 import signal
+import socket
 import subprocess
 import sys
 import threading
 import unittest
 from collections.abc import Iterator
+from contextlib import suppress
+from itertools import product
+from typing import Any
+from unittest.mock import patch
 
 from sluice_client import Command, SluiceError, blocking, connect
+from sluice_client._tcp import _connect_to
 
 
 def setUpModule() -> None:
@@ -32,6 +38,13 @@ def python(program: str) -> subprocess.Popen[str]:
     return subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
 
 
+def errors_of(program: subprocess.Popen[str]) -> list[str]:
+    """Waits for a program's end, and returns the lines of its standard error."""
+    lines = program.communicate()[1].splitlines()
+    # On a busy machine, asyncio's debug mode warns of slow steps.
+    return [line for line in lines if not line.startswith("Executing <")]
+
+
 class Blocking(unittest.TestCase):
     def setUp(self) -> None:
         self.client = blocking.connect()
@@ -49,7 +62,8 @@ with connect() as client:
         types = types_of(self.client, self.name)
         self.assertEqual(next(types), "attention.requested")
         asker.send_signal(signal.SIGINT)
-        self.assertTrue(asker.communicate()[1].endswith("KeyboardInterrupt\n"))
+        errors = errors_of(asker)
+        self.assertEqual(errors[-1:], ["KeyboardInterrupt"], errors)
         self.assertEqual(next(types), "attention.resolved")
 
     def test_a_program_that_forgets_to_close_still_publishes(self) -> None:
@@ -57,9 +71,7 @@ with connect() as client:
 from sluice_client.blocking import connect
 connect().session({self.name!r}).emit("session.started")
 """)
-        # On a busy machine, asyncio's debug mode warns of slow steps.
-        lines = program.communicate()[1].splitlines()
-        self.assertEqual([s for s in lines if not s.startswith("Executing <")], [])
+        self.assertEqual(errors_of(program), [])
         self.assertEqual(next(types_of(self.client, self.name)), "session.started")
 
     def test_a_handler_that_closes_its_client_is_acknowledged(self) -> None:
@@ -106,6 +118,30 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
                 closing.set()  # the handler goes on only once close has begun
             self.assertEqual((await reply)["type"], "control.accepted")
         self.assertEqual(asyncio.all_tasks(), {asyncio.current_task()})
+
+    async def test_close_leaves_no_socket_at_any_step_of_a_request(self) -> None:
+        opened: list[socket.socket] = []
+
+        async def connect_to(*arguments: Any) -> socket.socket:
+            opened.append(await _connect_to(*arguments))
+            return opened[-1]
+
+        for steps, is_cancelled in product(range(1, 25), (False, True)):
+            client = connect()
+            with patch("sluice_client._tcp._connect_to", connect_to):
+                request = asyncio.create_task(client.sessions())
+                for _ in range(steps):
+                    await asyncio.sleep(0)
+                if is_cancelled:
+                    request.cancel()
+                await client.close()
+                with suppress(SluiceError, asyncio.CancelledError):
+                    await request
+            for _ in range(5):  # the callbacks that close a socket are already due
+                await asyncio.sleep(0)
+            left = [each for each in opened if each.fileno() >= 0]
+            self.assertEqual(left, [], f"closed after {steps} steps")
+        self.assertTrue(opened)
 
     async def test_close_ends_although_a_task_goes_on_emitting(self) -> None:
         client = connect()
