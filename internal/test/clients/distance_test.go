@@ -30,6 +30,19 @@ func (d *driver) emitNoise(session string, count, size int) {
 	d.do("emit", object{"session": session, "type": "x.acme.step.logged", "count": count, "data": object{"text": randomText(size)}})
 }
 
+// startBehind returns a client of Alice's with a backlog in the session "s", of which the relay has
+// taken the first event. The relay starts only when all is queued: a starved program would emit
+// no faster than the relay confirms, and have no backlog.
+func (m *team) startBehind(l *link, count, size int, settings ...string) *driver {
+	m.t.Helper()
+	d := m.driver("AEP_TOKEN=" + invitation("alice", l.url))
+	d.do("connect", object{"timeout": shortTimeout})
+	d.emitNoise("s", count, size)
+	m.start(settings...)
+	m.await("s", "x.acme.step.logged")
+	return d
+}
+
 // wantNumbered checks that a session begins with so many events in their order, and returns the rest.
 func (m *team) wantNumbered(session string, count int) []event {
 	m.t.Helper()
@@ -89,10 +102,7 @@ func TestAQuestionAndAnAcknowledgementPassABacklog(t *testing.T) {
 func TestCallsWaitWhileASlowLinkConfirmsEvents(t *testing.T) {
 	backlog := slow.Size(130, 700)
 	forEachClient(t, func(t *testing.T, team *team) {
-		team.start()
-		l := team.startLink(slowRate, 0)
-		alice := team.joinOver(l, "alice", object{"timeout": shortTimeout})
-		alice.emitNoise("s", backlog, 4000)
+		alice := team.startBehind(team.startLink(slowRate, 0), backlog, 4000)
 		asking := alice.begin("ask", object{"session": "s", "prompt": prompt})
 		alice.do("flush", nil)
 		team.dial(machine.people["alice"].Token, "s").respond(team.await("s", "attention.requested"), `{"answer":{"option":"deny"}}`)
@@ -111,9 +121,7 @@ func TestAClientNamesTheLimitThatSlowsIt(t *testing.T) {
 	// confirmations can be shortTimeout apart, so the backlog must last more than 9 s.
 	const backlog = 550
 	forEachClient(t, func(t *testing.T, team *team) {
-		team.start("SLUICE_INGEST_RATE=50", "SLUICE_INGEST_BURST=10")
-		alice := team.joinOver(team.startLink(fastRate, 0), "alice", object{"timeout": shortTimeout})
-		alice.emitNoise("s", backlog, 10)
+		alice := team.startBehind(team.startLink(fastRate, 0), backlog, 10, "SLUICE_INGEST_RATE=50", "SLUICE_INGEST_BURST=10")
 		alice.do("flush", nil)
 		team.wantNumbered("s", backlog)
 		alice.awaitProblem("slowed")
