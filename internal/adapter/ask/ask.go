@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,10 +16,10 @@ import (
 )
 
 const (
-	// firstContact is how long the relay may take no part of the question. A wrong address must
-	// not cost a job the whole timeout.
+	// firstContact is the default of Config.FirstContact. A wrong address must not cost a job
+	// the whole timeout.
 	firstContact = 30 * time.Second
-	// lastWords is how long it has to take the outcome.
+	// lastWords is how long the relay has to take the outcome.
 	lastWords = 5 * time.Second
 	// probeTimeout bounds the request for the relay's settings.
 	probeTimeout = 2 * time.Second
@@ -38,6 +39,8 @@ type Config struct {
 	Redactor *redact.Redactor
 	// Notice gets sentences about progress and outages, from any goroutine.
 	Notice func(string)
+	// FirstContact is how long the relay may take no part of the question. 0 means 30 s.
+	FirstContact time.Duration
 }
 
 // asker is the state of one call of Run. One goroutine uses it.
@@ -60,8 +63,10 @@ type asker struct {
 // question and returns ErrInterrupted. ErrTimeout means that the relay took the
 // question, but no answer came within q.Timeout, which must be positive.
 func Run(ctx context.Context, q hooks.Query, cfg Config) (hooks.Verdict, error) {
+	// With outbox.NewID, concurrent calls would queue at its lock, for minutes in a starved process.
+	newID := outbox.NewIDs()
 	// Other askers on this machine must not make a dead one count as heard (R2256).
-	source, host := adapter.Source(hooks.InquiryAgent + "/" + outbox.NewID())
+	source, host := adapter.Source(hooks.InquiryAgent + "/" + newID())
 	a := &asker{Config: cfg, source: source, link: openLink(cfg.Relay, host, cfg.Notice)}
 	defer func() { a.link.abandon() }()
 	// The link connects meanwhile, but publishes nothing that nobody could answer (R4253). If there
@@ -81,7 +86,7 @@ func Run(ctx context.Context, q hooks.Query, cfg Config) (hooks.Verdict, error) 
 	}
 	a.Names.Capture, a.Names.AttentionCapture = "redacted", "redacted"
 
-	inquiry, drafts := hooks.NewInquiry(q, hooks.Options{NewID: outbox.NewID, Owner: cfg.Names.Owner}, time.Now())
+	inquiry, drafts := hooks.NewInquiry(q, hooks.Options{NewID: newID, Owner: cfg.Names.Owner}, time.Now())
 	a.inquiry = inquiry
 	a.opening = a.publish(drafts)
 	if a.closed {
@@ -97,7 +102,8 @@ func Run(ctx context.Context, q hooks.Query, cfg Config) (hooks.Verdict, error) 
 // await serves the question until it is closed, and reports whether the relay can be told.
 func (a *asker) await(ctx context.Context, timeout time.Duration, session string) (tell bool) {
 	deadline, lastContact := time.After(timeout), time.Now().Add(timeout+lastWords)
-	awaitContact := func() <-chan time.Time { return time.After(min(firstContact, time.Until(lastContact))) }
+	patience := cmp.Or(a.FirstContact, firstContact)
+	awaitContact := func() <-chan time.Time { return time.After(min(patience, time.Until(lastContact))) }
 	contact := awaitContact()
 	for !a.closed {
 		expired := deadline

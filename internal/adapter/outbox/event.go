@@ -36,14 +36,20 @@ type Event struct {
 
 var (
 	idsMu sync.Mutex
-	ids   = aepws.NewIDs()
+	ids   = NewIDs()
 )
 
 // NewID returns a new event id, a ULID.
 func NewID() string {
 	idsMu.Lock()
 	defer idsMu.Unlock()
-	return string(bytes.TrimPrefix(ids.AppendEvent(nil, time.Now()), []byte("evt_")))
+	return ids()
+}
+
+// NewIDs returns a function like NewID for one goroutine, which waits for no lock.
+func NewIDs() func() string {
+	g := aepws.NewIDs()
+	return func() string { return string(bytes.TrimPrefix(g.AppendEvent(nil, time.Now()), []byte("evt_"))) }
 }
 
 // encode returns the event's text without epoch and seq.

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/released"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -66,9 +65,7 @@ func TestNoEventIsLost(t *testing.T) {
 				p := start(t, r)
 				f.play(t, r, p)
 
-				var log []event
-				poll.Within(patience, func() bool {
-					log = r.log()
+				log := r.await(p, func(log []event) bool {
 					// The copy of an early event may follow the last new one.
 					return p.count(log) >= eventCount && (!f.drops || checkOrder(log, true) == nil)
 				})
@@ -91,7 +88,10 @@ func (f fault) play(t *testing.T, r *relay, p publisher) {
 	}
 	r.start()
 	p.send(0, beforeCount)
-	poll.Until(t, "the first events", func() bool { return p.count(r.log()) > 0 })
+	hasBegun := func(log []event) bool { return p.count(log) > 0 }
+	if !hasBegun(r.await(p, hasBegun)) {
+		t.Fatal("the log has none of the first events")
+	}
 	sent := make(chan struct{})
 	go func() {
 		defer close(sent)

@@ -169,21 +169,39 @@ func startAdapter(t *testing.T, r *relay) publisher {
 	}
 }
 
-// startAsk asks a question for every two events: a session's start and the question.
-// In the end it withdraws them all.
-func startAsk(t *testing.T, r *relay) publisher {
+var query = hooks.Query{Prompt: aep.Prompt{Before: "Deploy?"}, Timeout: time.Hour}
+
+func askConfig(t *testing.T, r *relay) ask.Config {
 	settings, err := adapter.LoadSettings(t.TempDir())
 	must(t, err)
 	to, err := client.New(r.addr, token)
 	must(t, err)
 	t.Cleanup(to.HTTP.CloseIdleConnections)
+	return ask.Config{Relay: to, Names: settings, Redactor: redact.New(redact.Options{}), Notice: func(string) {}}
+}
+
+// Covers R2254.
+func TestAnAskerThatGivesUpSaysSo(t *testing.T) {
+	cfg := askConfig(t, newRelay(t, fault{}))
+	cfg.FirstContact = time.Millisecond
+	if _, err := ask.Run(t.Context(), query, cfg); err == nil || !strings.Contains(err.Error(), "did not take the question") {
+		t.Errorf("at a closed port: %v", err)
+	}
+}
+
+// startAsk asks a question for every two events: a session's start and the question.
+// In the end it withdraws them all.
+func startAsk(t *testing.T, r *relay) publisher {
+	cfg := askConfig(t, r)
+	// All askers share this process, so on a busy machine one may get no turn for longer
+	// than it would wait for the relay (R2254).
+	cfg.FirstContact = query.Timeout
 	var unconfirmed atomic.Int64
-	cfg := ask.Config{Relay: to, Names: settings, Redactor: redact.New(redact.Options{}), Notice: func(text string) {
+	cfg.Notice = func(text string) {
 		if strings.Contains(text, "may still show the question") {
 			unconfirmed.Add(1)
 		}
-	}}
-	query := hooks.Query{Prompt: aep.Prompt{Before: "Deploy?"}, Timeout: time.Hour}
+	}
 	ctx, withdraw := context.WithCancel(t.Context())
 	var askers sync.WaitGroup
 	t.Cleanup(askers.Wait)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
@@ -56,16 +57,30 @@ type event struct {
 	Seq               int
 }
 
-// log returns the history, in its order and with its duplicates.
+// log returns the history, in its order and with its duplicates. It repeats a read that
+// fails: beside hundreds of askers on a busy machine, this reader can stall until it times
+// out or the relay disconnects it.
 func (r *relay) log() (events []event) {
+	poll.NoError(r.t, func() (err error) {
+		events, err = r.readLog()
+		return err
+	})
+	return events
+}
+
+func (r *relay) readLog() (events []event, err error) {
 	s, err := relaytest.OpenStream(r.addr, relaytest.WithToken("/stream?cursor=start&live=0", token), relaytest.StreamOptions{})
-	must(r.t, err)
+	if err != nil {
+		return nil, err
+	}
 	defer s.Close()
 	for {
 		b, err := s.Next(patience)
-		must(r.t, err)
+		if err != nil {
+			return nil, err
+		}
 		if slices.Contains(b.Comments, "replay-complete") {
-			return events
+			return events, nil
 		}
 		if b.IsEvent() {
 			var e event
@@ -73,6 +88,24 @@ func (r *relay) log() (events []event) {
 			events = append(events, e)
 		}
 	}
+}
+
+// await reads the log until done accepts it, and returns it. It gives up once the test has
+// failed, or the log has got no new event of p for the time of patience. So a lost event
+// ends the wait, and a slow machine does not.
+func (r *relay) await(p publisher, done func([]event) bool) (log []event) {
+	for isOver := false; !isOver; {
+		before := p.count(log)
+		hasMoved := poll.Within(patience, func() bool {
+			log = r.log()
+			isOver = done(log) || r.t.Failed()
+			return isOver || p.count(log) > before
+		})
+		if !hasMoved {
+			break
+		}
+	}
+	return log
 }
 
 func must(t *testing.T, err error) {
