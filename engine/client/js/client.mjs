@@ -44,6 +44,9 @@ function ifAble(action) {
  */
 const runtime = ifAble(() => globalThis.process.getBuiltinModule("node:fs")) ? globalThis.process : undefined;
 
+/** Whether the host offers Node's modules, even if it then refuses them. Deno 1 does not. */
+const claimsNode = globalThis.process?.getBuiltinModule !== undefined;
+
 /** Whether this is a page or one of its workers. Deno 1 has a window too. */
 const isBrowser = !runtime && !("Deno" in globalThis) && ("window" in globalThis || "importScripts" in globalThis);
 
@@ -421,8 +424,10 @@ class DataMeter {
  * @property {() => number} [received] how many bytes of messages have arrived; only Node tells
  */
 
+let hasWarned = false;
+
 /**
- * Opens a WebSocket. Only a browser, which cannot set a header, puts the token into the address (R2752).
+ * Opens a WebSocket. The token goes into the address only where no header can be set (R4601).
  * @param {Relay} relay @param {string} token @param {Json} route @param {AbortSignal} signal @returns {Link | Promise<Link>}
  */
 function dial(relay, token, route, signal) {
@@ -434,8 +439,17 @@ function dial(relay, token, route, signal) {
 	if (runtime) return dialInProcess(runtime, url, headers, route);
 	if (!token) return plainLink(new WebSocket(url));
 	if (isReactNative) return plainLink(new /** @type {any} */ (WebSocket)(url, null, { headers }));
-	if (isBrowser) return plainLink(new WebSocket(`${url}?access_token=${encodeURIComponent(token)}`));
-	return plainLink(socketWith(url, { headers }));
+	const urlWithToken = `${url}?access_token=${encodeURIComponent(token)}`;
+	if (isBrowser) return plainLink(new WebSocket(urlWithToken));
+	try {
+		return plainLink(socketWith(url, { headers }));
+	} catch (error) {
+		if (claimsNode || !(error instanceof SluiceError)) throw error;
+		// Programs on such hosts have always worked this way. Their onProblem might take a warning for a failure.
+		if (!hasWarned) console.warn(`sluice: ${error.message}. Until then the token is in the address, which a proxy may log`);
+		hasWarned = true;
+		return plainLink(new WebSocket(urlWithToken));
+	}
 }
 
 /** @param {WebSocket} socket @returns {Link} */

@@ -2,6 +2,7 @@
 // The slow tests in internal/test/clients run real ones.
 
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 import { sent } from "./fakesocket.mjs";
 
 /** @type {unknown[][]} the arguments of each WebSocket */
@@ -20,6 +21,7 @@ class StandardSocket extends WebSocket {
 	constructor(url, protocol) {
 		if (protocol) throw new DOMException("invalid subprotocol", "SyntaxError");
 		super(url);
+		dialed.push([url]);
 	}
 }
 
@@ -69,7 +71,19 @@ await onHost({ process: { env: {} }, window: {}, navigator: { product: "ReactNat
 	assert.deepEqual(await publish(connect({ url, token: "secret" })), ["wss://relay.example/socket", null, { headers: { Authorization: "Bearer secret" } }]);
 });
 
+// Deno 1 has neither a process nor a way to send a header.
 await onHost({ process: undefined, WebSocket: StandardSocket }, async (connect) => {
+	const warn = mock.method(console, "warn", () => {});
+	for (let i = 0; i < 2; i++) {
+		const sluice = connect({ url, token: "secret", onProblem: assert.fail });
+		assert.deepEqual(await publish(sluice), ["wss://relay.example/socket?access_token=secret"]);
+	}
+	assert.equal(warn.mock.callCount(), 1);
+	assert.match(String(warn.mock.calls[0].arguments), /token in a header.*in the address/);
+	warn.mock.restore();
+});
+
+await onHost({ process: { getBuiltinModule: forbid }, WebSocket: StandardSocket }, async (connect) => {
 	await assert.rejects(connect({ url, token: "secret" }).session().ask("Deploy?"), { kind: "usage", message: /token in a header: use the built-in one/ });
 	await publish(connect({ url }));
 });
