@@ -204,6 +204,18 @@ BENCH_SUITE := bench/% cmd/sluicebench
 # These kill, flood and stall whole relays. They are slow and seldom fail.
 FAULT_SUITES := %faults internal/test/autobahn
 
+# These slow suites check whole programs, whose parts have tests of their own.
+MORE_SUITES := %/e2e/approval %/e2e/crowd %/e2e/erasing %/e2e/model %/e2e/openapi internal/test/deploy internal/testrig/released
+
+# "make check" and "make test-own-clients" run these.
+RUN_ELSEWHERE := internal/test/arch internal/test/clients
+
+NOT_IN_TEST = $(NEED_TOOLS) $(BENCH_SUITE) $(FAULT_SUITES) $(MORE_SUITES) $(RUN_ELSEWHERE)
+
+# In the remaining packages, a test that builds an old release has this word in its name.
+OLD_RELEASE := OldRelease
+OLD_RELEASE_TESTS = $(sort $(dir $(shell grep -rl --include='*_test.go' '^func Test.*$(OLD_RELEASE)' ./cmd ./engine ./internal)))
+
 # Go runs one package for each core, and in it one parallel test for each core. But
 # many tests wait for a heartbeat, a retry or a timeout, so a small machine would be
 # idle for half of the run. A larger one keeps Go's defaults.
@@ -216,10 +228,17 @@ OVERLAP ?= $(call at-least,-p,5) $(call at-least,-parallel,4)
 OUTSIDE_MISSING = $(strip $(foreach set,$(shell cat internal/testrig/outside/sets.txt),$(if $(wildcard ../shared/$(set)),,$(set))))
 OUTSIDE_REPORT = $(if $(OUTSIDE_MISSING),Outside data is missing; tests that need it skip. Not in ../shared: $(OUTSIDE_MISSING),No outside data is missing.)
 
+TEST = SLUICE_OUTSIDE_MISSING='$(OUTSIDE_MISSING)' $(GO) test $(OVERLAP) -timeout $(TIMEOUT)
+
 .PHONY: test
 test: ## run the tests, except the slow ones
-	@SLUICE_OUTSIDE_MISSING='$(OUTSIDE_MISSING)' $(GO) test $(OVERLAP) -timeout $(TIMEOUT) $(call except,$(NEED_TOOLS) $(BENCH_SUITE) $(FAULT_SUITES)); \
+	@$(TEST) $(if $(filter file,$(origin PKG)),-skip $(OLD_RELEASE)) $(call except,$(NOT_IN_TEST)); \
 		status=$$?; echo '$(OUTSIDE_REPORT)'; exit $$status
+
+.PHONY: test-more
+test-more: ## run the tests with old releases, and the slow suites of whole programs (needs a full clone)
+	@$(TEST) $(filter $(addprefix ./,$(MORE_SUITES)),$(PACKAGES))
+	@$(TEST) -run $(OLD_RELEASE) $(OLD_RELEASE_TESTS)
 
 # CI leaves the benchmark suite to "make test-slow".
 SUITES ?= $(BENCH_SUITE) $(FAULT_SUITES)
@@ -229,7 +248,7 @@ test-faults: ## run only the fault and WebSocket suites
 	@$(MAKE) --no-print-directory test-suites SUITES='$(FAULT_SUITES)'
 
 .PHONY: test-suites
-test-suites: ## run what "make test" leaves out: the fault, WebSocket and benchmark suites
+test-suites: ## run the fault, WebSocket and benchmark suites
 	@$(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(SUITES)),$(PACKAGES))
 
 # The tag is in GOFLAGS so that it reaches the programs that tests build.
@@ -309,6 +328,7 @@ test-slow: ## run what CI has no time for; do this before a release (over two ho
 	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m OVERLAP=
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
 	$(MAKE) test-suites
+	SLUICE_SLOW=1 $(MAKE) test-cluster TIMEOUT=20m
 	$(MAKE) cross
 	$(MAKE) test-portable
 	$(MAKE) test-arm
@@ -440,7 +460,7 @@ conformance: sluice $(NATS) ## run the public live checker against bin/sluice (n
 	elif [ $$? -eq 3 ]; then echo "conformance: skipped, for the reason above"; \
 	else exit 1; fi
 
-# "make test" runs the same suite for Go alone. RUN=/node chooses a client.
+# RUN=/node chooses a client.
 .PHONY: test-own-clients
 test-own-clients: bun ## run one suite against the clients for Go, JavaScript and Python (needs npm; Node 22 and Python, or micromamba)
 	PATH='$(abspath $(PEERS))/node_modules/.bin':"$$PATH" SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \

@@ -64,36 +64,39 @@ func TestOnlyInstallReplacesAnotherBuild(t *testing.T) {
 
 // R2445
 func TestInstallLeavesAForegroundAdapterRunning(t *testing.T) {
-	f := func(name string, program func(*testing.T) string, wantBuild string) {
-		t.Run(name, func(t *testing.T) {
-			s := installTool(t, "codex", "--capture redacted")
-			s.StartScript(program(t)+" adapter --capture metadata", "127.0.0.1:8790")
-			own := s.running()
-			restart := fmt.Sprintf("it runs in the foreground, so restart it yourself: end process %d", own.PID)
-			leaves := func(script string, want ...string) {
-				t.Helper()
-				s.wantOutput("AEP_TOKEN= "+script, want...)
-				if s.running() != own {
-					t.Fatalf("%s replaced the adapter", script)
-				}
-			}
-			if wantBuild != "" {
-				leaves("sluice adapter status", wantBuild, restart)
-				leaves("sluice adapter install codex --dry-run", wantBuild, restart)
-				leaves("sluice adapter install codex --yes", wantBuild, restart)
-			}
-			leaves("sluice adapter install codex --yes --capture full", "does not have the new settings", restart)
-			s.notify("SessionStart")
-			s.published("session.started")
-			s.wantOutput("sluice adapter status", "capture      metadata")
-		})
+	checkInstallLeavesForeground(t, "sluice", "")
+}
+
+// R2445
+func TestInstallLeavesAnOldReleaseRunningInTheForeground(t *testing.T) {
+	checkInstallLeavesForeground(t, released.Program(t, released.V100), "an older build")
+}
+
+func checkInstallLeavesForeground(t *testing.T, program, wantBuild string) {
+	s := installTool(t, "codex", "--capture redacted")
+	s.StartScript(program+" adapter --capture metadata", "127.0.0.1:8790")
+	own := s.running()
+	restart := fmt.Sprintf("it runs in the foreground, so restart it yourself: end process %d", own.PID)
+	leaves := func(script string, want ...string) {
+		t.Helper()
+		s.wantOutput("AEP_TOKEN= "+script, want...)
+		if s.running() != own {
+			t.Fatalf("%s replaced the adapter", script)
+		}
 	}
-	f("this build", func(*testing.T) string { return "sluice" }, "")
-	f("1.0.0", func(t *testing.T) string { return released.Program(t, released.V100) }, "an older build")
+	if wantBuild != "" {
+		leaves("sluice adapter status", wantBuild, restart)
+		leaves("sluice adapter install codex --dry-run", wantBuild, restart)
+		leaves("sluice adapter install codex --yes", wantBuild, restart)
+	}
+	leaves("sluice adapter install codex --yes --capture full", "does not have the new settings", restart)
+	s.notify("SessionStart")
+	s.published("session.started")
+	s.wantOutput("sluice adapter status", "capture      metadata")
 }
 
 // R1540, R2445: a person's steps in the upgrade guide, and her way back.
-func TestUpgradeFromTheFirstReleaseAndBack(t *testing.T) {
+func TestUpgradeFromAnOldReleaseAndBack(t *testing.T) {
 	s := installTool(t, "codex", "")
 	first := "AEP_TOKEN= " + released.Program(t, released.V100) + " adapter "
 	startSession := func(id string) {

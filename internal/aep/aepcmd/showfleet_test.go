@@ -90,7 +90,7 @@ func TestForwardKeepsFleetsApart(t *testing.T) {
 }
 
 // Covers R2806.
-func TestShowFleetFailsWithAReleasedRelay(t *testing.T) {
+func TestShowFleetFailsWithAnOldRelease(t *testing.T) {
 	t.Parallel()
 	p := testrelay.Exec(t, released.Program(t, released.V110), []string{"serve"}, "SLUICE_SURFACES=aep", "SLUICE_DATA="+t.TempDir())
 	if o := sluice.Run(t, strings.NewReader(sameQuestion), nil, "emit", "--url", p.Addr); o.Code != cmdline.ExitOK {

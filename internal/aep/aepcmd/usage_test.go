@@ -76,7 +76,7 @@ func TestUsageHasTheReadersDay(t *testing.T) {
 }
 
 // Covers R2646.
-func TestUsageWithAReleasedRelay(t *testing.T) {
+func TestUsageWithAnOldRelease(t *testing.T) {
 	p := testrelay.Exec(t, released.Program(t, released.V110), []string{"serve"}, "SLUICE_SURFACES=aep", "SLUICE_DATA="+t.TempDir())
 	for _, args := range []string{"--since 1w", "--since yesterday", "--since 2026-01", "--until today", "--since 2w --until 1w", "--since 36h"} {
 		o := sluice.Run(t, nil, nil, append([]string{"usage", "--url", p.Addr, "--tz", "Pacific/Kiritimati"}, strings.Fields(args)...)...)

@@ -2,6 +2,7 @@ package released
 
 import (
 	"errors"
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,6 +24,9 @@ const (
 	V140 = "f261867998d3fcb0c79a613d6ef95aab715464ab"
 )
 
+// marker is in the names of the tests that "make test" skips.
+const marker = "OldRelease"
+
 // buildTimeout bounds the wait for another test's build, which takes minutes with
 // an empty build cache.
 const buildTimeout = 10 * time.Minute
@@ -31,6 +35,9 @@ const buildTimeout = 10 * time.Minute
 // The first call builds it. It skips the test if git or the commit is missing.
 func Program(tb testing.TB, commit string) string {
 	tb.Helper()
+	if flag.Lookup("test.skip").Value.String() == marker {
+		tb.Fatalf(`"make test" builds no old release: put %s into this test's name, so that "make test-more" runs it`, marker)
+	}
 	hash, err := Find(commit)
 	if err != nil {
 		tb.Skip(err)

@@ -16,7 +16,7 @@ import (
 )
 
 // Covers R1620.
-func TestReleasedNodeSkipsCheckpoints(t *testing.T) {
+func TestClusterNodeOfAnOldReleaseSkipsCheckpoints(t *testing.T) {
 	t.Parallel()
 	nats, program := natstest.Start(t, 1), released.Program(t, released.V100)
 	settings := []string{"AEP_TOKEN=" + fixture.Token, "SLUICE_SURFACES=aep", "SLUICE_CLUSTER=" + nats.URL(), "SLUICE_HISTORY=8MiB"}

@@ -110,7 +110,7 @@ func TestUnknownFormatStopsTheRelay(t *testing.T) {
 
 // The released program runs with the history off.
 // Covers R810.
-func TestUpgradeAndRollbackKeepTheDataDirectory(t *testing.T) {
+func TestAnOldReleaseSharesTheDataDirectory(t *testing.T) {
 	env := historyEnv(t)
 	env["SLUICE_SURFACES"] = "aep,aepws"
 	published := 0

@@ -11,7 +11,7 @@ import (
 )
 
 // Covers R2524.
-func TestAHolderOutlastsARunOfTheReleasedVersion(t *testing.T) {
+func TestAHolderOutlastsARunOfAnOldRelease(t *testing.T) {
 	t.Parallel()
 	const job, other = "the-token-of-the-job", "the-token-of-another"
 	env := historyEnv(t)
