@@ -56,7 +56,7 @@ func TestWatchersAreToldWhileTheDatabaseIsLocked(t *testing.T) {
 }
 
 // Covers R807, R1630, R1631 and R1632.
-func TestUnreadyNodeSendsWatchesAndCursorsAway(t *testing.T) {
+func TestUnreadyClusterNodeSendsWatchesAndCursorsAway(t *testing.T) {
 	t.Parallel()
 	const watch, resume = `{"type":"watch"}`, `{"type":"subscribe","id":"c","cursor":"now"}`
 	nats := natstest.Start(t, 1)

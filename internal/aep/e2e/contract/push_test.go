@@ -103,7 +103,7 @@ func TestDevicesOutliveARestartButNotTheirGrant(t *testing.T) {
 }
 
 // Covers R2216.
-func TestOnlyTheRegisteringNodeSends(t *testing.T) {
+func TestOnlyTheRegisteringClusterNodeSends(t *testing.T) {
 	t.Parallel()
 	nats, service := natstest.Start(t, 1), pushtest.Start(t)
 	var nodes [2]*fixture.Relay

@@ -24,7 +24,7 @@ may = ["publish"]
 `
 
 // Covers R3308, R3310.
-func TestAnExclusiveSessionMovesBetweenWorkers(t *testing.T) {
+func TestAnExclusiveSessionMovesBetweenWorkersAlsoInACluster(t *testing.T) {
 	start := func(t *testing.T, env map[string]string) *fixture.Relay {
 		env["SLUICE_SURFACES"] = "aep"
 		env["SLUICE_ACCESS"] = strings.TrimPrefix(testrelay.Access(t, workersAccess), "SLUICE_ACCESS=")
