@@ -112,7 +112,21 @@ export async function earlierSessionsAreFound() {
 		session.emit("session.ended");
 	}
 	await agent.flush();
-	const page = await openTab("token=secret-blue", await profileWithRows((frame) => (frame.session.startsWith("old") ? undefined : frame)));
+	// The page itself drops their rows, because a route would take each of them through this script.
+	const profile = await newProfile();
+	await profile.addInitScript(() => {
+		window.WebSocket = class extends WebSocket {
+			/** @param {ConstructorParameters<typeof WebSocket>} args */
+			constructor(...args) {
+				super(...args);
+				this.addEventListener("message", (message) => {
+					const frame = JSON.parse(message.data);
+					if (frame.type === "row" && frame.session.startsWith("old")) message.stopImmediatePropagation();
+				});
+			}
+		};
+	});
+	const page = await openTab("token=secret-blue", profile);
 	await press(button(page, "Show earlier sessions"));
 	await row(page, "old519").waitFor();
 	await page.locator("#days").getByRole("heading", { name: /day, / }).first().waitFor();
