@@ -2853,8 +2853,8 @@ async function showsRelay({ status, headers, body }) {
 		text += Buffer.from(chunk).toString();
 		if (text.length > 4096) break;
 	}
-	// A proxy refuses with 403 or 407, or asks for a login of another scheme.
-	if (status === 401) return /^(bearer\b|$)/i.test(headers["www-authenticate"] ?? "");
+	// A proxy may send a 401 too, with a page or with another scheme's challenge.
+	if (status === 401) return /^bearer\b/i.test(headers["www-authenticate"] ?? "");
 	if (status === 426) return headers["access-control-allow-origin"] === "*";
 	return status === 200 && parse(text)?.ok === true;
 }

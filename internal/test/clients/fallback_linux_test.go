@@ -65,11 +65,21 @@ func TestARestartSendsNoTokenToTheProxy(t *testing.T) {
 // Covers R4453.
 func TestAProxysOwnAnswerEarnsNoToken(t *testing.T) {
 	forEachFallback(t, func(t *testing.T, team *team) {
-		statuses := []int{http.StatusOK, http.StatusUnauthorized, http.StatusForbidden, http.StatusUpgradeRequired}
+		answers := []struct {
+			status    int
+			challenge []string
+		}{
+			{status: http.StatusOK},
+			{status: http.StatusUnauthorized}, // a page with a form for the login
+			{status: http.StatusUnauthorized, challenge: []string{`Basic realm="Bearer"`}},
+			{status: http.StatusForbidden, challenge: []string{"Bearer"}},
+			{status: http.StatusUpgradeRequired},
+		}
 		var requests atomic.Int64
 		portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("WWW-Authenticate", `Basic realm="Bearer"`)
-			w.WriteHeader(statuses[int(requests.Add(1))%len(statuses)])
+			answer := answers[int(requests.Add(1))%len(answers)]
+			w.Header()["Www-Authenticate"] = answer.challenge
+			w.WriteHeader(answer.status)
 			_, _ = io.WriteString(w, "<h1>Welcome</h1>")
 		}))
 		t.Cleanup(portal.Close)
@@ -77,7 +87,7 @@ func TestAProxysOwnAnswerEarnsNoToken(t *testing.T) {
 		job := team.joinPlain(p, testrelay.FixedPort(t))
 		job.emit("s", "session.started")
 		job.awaitProblem("unreachable")
-		poll.Until(t, "the client has had each answer", func() bool { return int(requests.Load()) > len(statuses) })
+		poll.Until(t, "the client has had each answer", func() bool { return int(requests.Load()) > len(answers) })
 		if p.hasSeenToken() {
 			t.Errorf("the proxy has read from %s:\n%s", team.client, p.seen.String())
 		}
@@ -95,6 +105,7 @@ func TestAGatewayNeedNotPassHealthz(t *testing.T) {
 			own := int(status.Load())
 			lacksToken := own == http.StatusUnauthorized && r.Header.Get("Authorization") == ""
 			if lacksToken || r.URL.Path == "/healthz" {
+				w.Header().Set("WWW-Authenticate", `Bearer realm="gateway"`)
 				w.WriteHeader(own)
 				return
 			}

@@ -201,10 +201,10 @@ class Dialer:
 def _shows_relay(refusal: StatusError) -> bool:
     """Reports whether a refusal is the relay's or its gateway's (R4453).
 
-    A proxy refuses with 403 or 407, or asks for a login of another scheme.
+    A proxy may send a 401 too, with a page or with another scheme's challenge.
     """
     if refusal.status == 401:
-        return bool(re.match(r"bearer\b|$", refusal.challenge, re.IGNORECASE))
+        return bool(re.match(r"bearer\b", refusal.challenge, re.IGNORECASE))
     return refusal.status == 426 and refusal.is_from_relay
 
 

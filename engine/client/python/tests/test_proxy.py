@@ -212,6 +212,7 @@ class Tunnels(unittest.IsolatedAsyncioTestCase):
             b'HTTP/1.1 200 OK\r\n\r\n{"ok":1}',
             b'HTTP/1.1 503 ann:secret\r\n\r\n{"ok":true,"detail":"ann:secret"}',
             b"HTTP/1.1 302 Found\r\nLocation: /ann:secret\r\n\r\n",
+            b"HTTP/1.1 401 No\r\n\r\n<form>Log in, ann:secret</form>",
             b"HTTP/1.1 401 No\r\nWWW-Authenticate: NTLM\r\n\r\n",
             b'HTTP/1.1 403 No\r\n\r\n{"error":"blocked","detail":"ann:secret"}',
             b"HTTP/1.1 426 No\r\n\r\n",
