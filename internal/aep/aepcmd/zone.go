@@ -49,28 +49,34 @@ func localZoneName(lookup func(string) (string, bool), systemFile, mounts string
 // mountedZone returns the name of the zone that is mounted over a file, or "". A container
 // gets its host's zone that way, and only the table of mounts has the path on the host.
 func mountedZone(file, mounts string) string {
-	const (
-		origin     = 3
-		mountPoint = 4
-	)
 	table, _ := os.ReadFile(mounts) // missing on other systems
 	actual, _ := os.Stat(file)      // nil is the same as no file
 	for line := range strings.Lines(string(table)) {
-		fields := strings.Fields(line)
-		if len(fields) <= mountPoint {
+		name, mountPoint, ok := parseZoneMount(line)
+		if !ok {
 			continue
 		}
-		// An upgrade of the host's database replaces the file, and the mount keeps the old one.
-		name, _ := zoneInPath(strings.TrimSuffix(fields[origin], "//deleted"))
-		if !breakdown.IsZone(name) {
-			continue
-		}
-		mounted, _ := os.Stat(fields[mountPoint])
+		mounted, _ := os.Stat(mountPoint)
 		if os.SameFile(mounted, actual) {
 			return name
 		}
 	}
 	return ""
+}
+
+// parseZoneMount reads a line of the table of mounts, and reports whether it mounts a zone's file.
+func parseZoneMount(line string) (name, mountPoint string, ok bool) {
+	const (
+		origin = 3
+		target = 4
+	)
+	fields := strings.Fields(line)
+	if len(fields) <= target {
+		return "", "", false
+	}
+	// An upgrade of the host's database replaces the file, and the mount keeps the old one.
+	name, _ = zoneInPath(strings.TrimSuffix(fields[origin], "//deleted"))
+	return name, fields[target], breakdown.IsZone(name)
 }
 
 // matchesName reports whether source, a file or a name, has had the offsets of the named

@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aep/usage/breakdown"
 	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 )
@@ -91,4 +93,19 @@ func TestMountedZoneIsNamedByItsOrigin(t *testing.T) {
 	f("/usr/share/zoneinfo/Asia/Tokyo", table, "UTC")
 	f("/usr/share/zoneinfo/Mars/Olympus", target, "UTC")
 	f("/etc/localtime", target, "UTC")
+}
+
+// The name goes to the relay, so it must be a zone's, and both results must come from the line.
+func FuzzParseZoneMount(f *testing.F) {
+	f.Add("2 1 8:1 /usr/share/zoneinfo/Asia/Tokyo /etc/localtime ro - ext4 /dev/sda1 rw\n")
+	f.Add("2 1 8:1 /share/zoneinfo/posix/Europe/Berlin//deleted /my\\040zone ro")
+	f.Add("2 1 8:1 /zoneinfo/../../etc/passwd /etc/localtime")
+	f.Add("3 1 8:1 /zoneinfo/UTC")
+	f.Fuzz(func(t *testing.T, line string) {
+		name, mountPoint, ok := parseZoneMount(line)
+		isValid := breakdown.IsZone(name) && mountPoint != "" && strings.Contains(line, name) && strings.Contains(line, mountPoint)
+		if ok != isValid {
+			t.Errorf("%q: %q on %q, %t", line, name, mountPoint, ok)
+		}
+	})
 }
