@@ -15,7 +15,7 @@ import (
 // During a rolling upgrade, nodes of two versions share a cluster.
 //
 // Covers R816 and R1105.
-func TestClusterRoutesCommandsBetweenThisVersionAndTheReleasedOne(t *testing.T) {
+func TestClusterRoutesCommandsBetweenThisVersionAndAnOldRelease(t *testing.T) {
 	t.Parallel()
 	env := clusterEnv(natstest.Start(t, 1))
 	settings := []string{"AEP_TOKEN=" + fixture.Token, "SLUICE_SURFACES=aep", "SLUICE_DATA=" + t.TempDir()}
