@@ -25,6 +25,8 @@ const (
 	// staleAfter is how long a run directory counts as held after its last touch. It
 	// allows for an NFS client, which may cache a file's time for a minute.
 	staleAfter = 10 * time.Minute
+	// missedTouch is an age that the record of a running adapter does not reach.
+	missedTouch = 2 * time.Minute
 )
 
 // Times that tests change.
@@ -93,11 +95,12 @@ func mayRun(run string, in Instance, touched, now time.Time) bool {
 		return !wouldSeeLock
 	}
 	// A host's name need not be unique, but a living namesake would touch its record.
+	// This machine may have started since the namesake's last touch, so one must be overdue.
 	var theirs label
 	_ = readJSON(filepath.Join(run, logsDir, labelFile), &theirs)
 	host, _ := os.Hostname()
 	up := uptime()
-	predatesBoot := up > 0 && now.Sub(touched) > up
+	predatesBoot := up > 0 && now.Sub(touched) > max(up, missedTouch)
 	rebooted := predatesBoot && theirs.Host != "" && theirs.Host == host
 	return !rebooted
 }

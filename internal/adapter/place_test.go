@@ -83,18 +83,19 @@ func setUptime(tb testing.TB, d time.Duration) {
 
 // Covers R4750.
 func TestKilledAdapterOfThisMachineIsSucceededAtOnce(t *testing.T) {
-	setUptime(t, time.Minute)
+	setUptime(t, 10*time.Second)
 	container := place{here().Boot, "net:[1]"}
 	for name, c := range map[string]struct {
 		place                      place
 		age                        time.Duration
 		otherHost, otherMount, due bool
 	}{
-		"a reboot":                           {place: otherBoot, age: 2 * time.Minute, due: true},
-		"another host":                       {place: otherBoot, age: 2 * time.Minute, otherHost: true},
+		"a reboot":                           {place: otherBoot, age: 3 * time.Minute, due: true},
+		"another host":                       {place: otherBoot, age: 3 * time.Minute, otherHost: true},
 		"another machine with the same name": {place: otherBoot, age: time.Second},
+		"a namesake between two touches":     {place: otherBoot, age: time.Minute},
 		"a container":                        {place: container, otherHost: true, due: true},
-		"a container with its own locks":     {place: container, age: 2 * time.Minute, otherMount: true},
+		"a container with its own locks":     {place: container, age: 3 * time.Minute, otherMount: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
