@@ -180,12 +180,11 @@ test-arm: emulator arm ## run the tests of codec and engine, and the main job, f
 
 # The packages whose tests take longest or wait most. "go test" starts packages in
 # the order given, and one of these at the end would leave the cores idle.
-LONGEST := internal/aep/e2e/contract cmd/sluice internal/test/deploy internal/sync/device \
+LONGEST := internal/aep/e2e/contract cmd/sluice internal/sync/device \
 	internal/admin/doctor internal/aep/aepcmd internal/sync/synccmd internal/aep/aepserver \
-	internal/test/clients internal/admin internal/relay internal/aep/aepclient/publish internal/aep/aepclient/demo \
+	internal/admin internal/relay internal/aep/aepclient/publish internal/aep/aepclient/demo \
 	internal/aep/aepclient/follow internal/sync/syncstore internal/aep/history/historystore \
-	internal/firehose/e2e/contract internal/test/edge internal/sync/e2e/model \
-	internal/adapter/e2e/approval internal/adapter/adaptercmd engine/netloop
+	internal/firehose/e2e/contract internal/test/edge internal/adapter/adaptercmd engine/netloop
 longest-first = $(foreach p,$(LONGEST),$(filter ./$(p),$(1))) $(filter-out $(addprefix ./,$(LONGEST)),$(1))
 
 # except lists the packages that match none of the patterns in $(1). If you set
