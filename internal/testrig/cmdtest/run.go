@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/urfave/cli/v3"
@@ -95,12 +94,6 @@ func File(tb testing.TB, name, text string) string {
 	path := filepath.Join(tb.TempDir(), name)
 	must(tb, os.WriteFile(path, []byte(text), 0o600))
 	return path
-}
-
-// Raise sends a signal to this process.
-func Raise(tb testing.TB, sig syscall.Signal) {
-	tb.Helper()
-	must(tb, syscall.Kill(syscall.Getpid(), sig))
 }
 
 func must(tb testing.TB, err error) {
