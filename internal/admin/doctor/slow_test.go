@@ -33,14 +33,25 @@ func startPatient(t *testing.T, settings ...string) *patient {
 	return &patient{testrelay.SpawnKilled(t, settings...), t, filepath.Join(dir, "history.db")}
 }
 
-// post publishes count events of about size bytes in a new session.
-func (p *patient) post(ctx context.Context, token string, count, size int) error {
-	session := relaytest.NewID()
-	var body strings.Builder
+// sessionMark stands for a new session's name in a batch.
+const sessionMark = "@"
+
+// batchOf returns count events of about size bytes. A flood reuses its batch: on a busy
+// machine, a test that encoded each event would be too slow to overload the relay.
+func batchOf(count, size int) string {
+	var batch strings.Builder
 	for seq := range count {
-		body.WriteString(relaytest.Padded(session, uint64(seq), "notice", size).JSON() + "\n")
+		event := relaytest.Padded(sessionMark, uint64(seq), "notice", size)
+		event.ID = fmt.Sprint(sessionMark, "-", seq)
+		batch.WriteString(event.JSON() + "\n")
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.Addr+"/events", strings.NewReader(body.String()))
+	return batch.String()
+}
+
+// post publishes a batch in a new session.
+func (p *patient) post(ctx context.Context, token, batch string) error {
+	body := strings.ReplaceAll(batch, sessionMark, relaytest.NewID())
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.Addr+"/events", strings.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -57,18 +68,19 @@ func (p *patient) post(ctx context.Context, token string, count, size int) error
 
 func (p *patient) publish(count, size int) {
 	p.t.Helper()
-	if err := p.post(p.t.Context(), testToken, count, size); err != nil {
+	if err := p.post(p.t.Context(), testToken, batchOf(count, size)); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
 // publishNonstop publishes from several connections until the test ends.
 func (p *patient) publishNonstop(token string, count, size int) {
+	batch := batchOf(count, size)
 	var senders sync.WaitGroup
 	for range 8 {
 		senders.Go(func() {
 			for p.t.Context().Err() == nil {
-				_ = p.post(p.t.Context(), token, count, size) // an overloaded relay may refuse
+				_ = p.post(p.t.Context(), token, batch) // an overloaded relay may refuse
 			}
 		})
 	}
@@ -198,7 +210,7 @@ func TestASlowCommitIsNamed(t *testing.T) {
 	p := startPatient(t, "SLUICE_HISTORY=64MiB")
 	unlock := testrelay.LockDatabase(t, p.database)
 	posted := make(chan error)
-	go func() { posted <- p.post(t.Context(), testToken, 1, 1) }()
+	go func() { posted <- p.post(t.Context(), testToken, batchOf(1, 1)) }()
 	p.await("commits", Warn, "in the history store", "SLUICE_DATA")
 	p.await("commits", Warn, "for the disk, and the disk limits the rate")
 	unlock()
