@@ -2846,6 +2846,12 @@ const pathAt = ({ pathname }, route) => pathname.replace(/\/$/, "") + route;
 
 /** @typedef {{status?: number, headers: Json, body: AsyncIterable<Uint8Array> | null}} Answer */
 
+/** Reports whether a list of challenges has one for a bearer token. Quoted text does not count. @param {string} challenges */
+function offersBearer(challenges) {
+	const unquoted = challenges.replace(/"(\\.|[^"\\])*"?/g, "");
+	return /(^|,)\s*bearer\b/i.test(unquoted);
+}
+
 /** Reports whether the answer to a request without a token is the relay's or its gateway's, and not the proxy's own (R4453). @param {Answer} answer */
 async function showsRelay({ status, headers, body }) {
 	let text = "";
@@ -2854,7 +2860,7 @@ async function showsRelay({ status, headers, body }) {
 		if (text.length > 4096) break;
 	}
 	// A proxy may send a 401 too, with a page or with another scheme's challenge.
-	if (status === 401) return /^bearer\b/i.test(headers["www-authenticate"] ?? "");
+	if (status === 401) return offersBearer(String(headers["www-authenticate"] ?? ""));
 	if (status === 426) return headers["access-control-allow-origin"] === "*";
 	return status === 200 && parse(text)?.ok === true;
 }

@@ -71,7 +71,7 @@ func TestAProxysOwnAnswerEarnsNoToken(t *testing.T) {
 		}{
 			{status: http.StatusOK},
 			{status: http.StatusUnauthorized}, // a page with a form for the login
-			{status: http.StatusUnauthorized, challenge: []string{`Basic realm="Bearer"`}},
+			{status: http.StatusUnauthorized, challenge: []string{`Basic realm="a\", Bearer b"`, "NTLM"}},
 			{status: http.StatusForbidden, challenge: []string{"Bearer"}},
 			{status: http.StatusUpgradeRequired},
 		}
@@ -105,7 +105,7 @@ func TestAGatewayNeedNotPassHealthz(t *testing.T) {
 			own := int(status.Load())
 			lacksToken := own == http.StatusUnauthorized && r.Header.Get("Authorization") == ""
 			if lacksToken || r.URL.Path == "/healthz" {
-				w.Header().Set("WWW-Authenticate", `Bearer realm="gateway"`)
+				w.Header()["Www-Authenticate"] = []string{`Basic realm="a\"b"`, `Negotiate, bearer realm="gateway"`, "NTLM"}
 				w.WriteHeader(own)
 				return
 			}

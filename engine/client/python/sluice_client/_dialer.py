@@ -204,7 +204,8 @@ def _shows_relay(refusal: StatusError) -> bool:
     A proxy may send a 401 too, with a page or with another scheme's challenge.
     """
     if refusal.status == 401:
-        return bool(re.match(r"bearer\b", refusal.challenge, re.IGNORECASE))
+        unquoted = re.sub(r'"(\\.|[^"\\])*"?', "", refusal.challenges)
+        return bool(re.search(r"(^|,)\s*bearer\b", unquoted, re.IGNORECASE))
     return refusal.status == 426 and refusal.is_from_relay
 
 
