@@ -62,24 +62,30 @@ func TestARestartSendsNoTokenToTheProxy(t *testing.T) {
 	})
 }
 
+// ownAnswer is what a proxy or a gateway answers in place of the relay.
+type ownAnswer struct {
+	status    int
+	challenge []string // the lines of WWW-Authenticate
+}
+
+func (a ownAnswer) write(w http.ResponseWriter) {
+	w.Header()["Www-Authenticate"] = a.challenge
+	w.WriteHeader(a.status)
+}
+
 // Covers R4453.
 func TestAProxysOwnAnswerEarnsNoToken(t *testing.T) {
 	forEachFallback(t, func(t *testing.T, team *team) {
-		answers := []struct {
-			status    int
-			challenge []string
-		}{
+		answers := []ownAnswer{
 			{status: http.StatusOK},
 			{status: http.StatusUnauthorized}, // a page with a form for the login
-			{status: http.StatusUnauthorized, challenge: []string{`Basic realm="a\", Bearer b"`, "NTLM"}},
+			{status: http.StatusUnauthorized, challenge: []string{`Digest realm="a\", Bearer b", bearer = no`, "Bearer-Proxy"}},
 			{status: http.StatusForbidden, challenge: []string{"Bearer"}},
 			{status: http.StatusUpgradeRequired},
 		}
 		var requests atomic.Int64
 		portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			answer := answers[int(requests.Add(1))%len(answers)]
-			w.Header()["Www-Authenticate"] = answer.challenge
-			w.WriteHeader(answer.status)
+			answers[int(requests.Add(1))%len(answers)].write(w)
 			_, _ = io.WriteString(w, "<h1>Welcome</h1>")
 		}))
 		t.Cleanup(portal.Close)
@@ -100,13 +106,18 @@ func TestAGatewayNeedNotPassHealthz(t *testing.T) {
 		team.start()
 		relay := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: team.plain})
 		// With 401, the gateway demands a token everywhere. Otherwise it answers only /healthz itself.
-		var status atomic.Int64
+		answers := []ownAnswer{
+			{status: http.StatusUnauthorized, challenge: []string{`Bearer realm="gateway"`}},
+			{status: http.StatusUnauthorized, challenge: []string{`Basic realm="a\"b"`, "Negotiate, bearer", "NTLM"}},
+			{status: http.StatusNotFound},
+			{status: http.StatusOK},
+		}
+		var round atomic.Int64
 		gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			own := int(status.Load())
-			lacksToken := own == http.StatusUnauthorized && r.Header.Get("Authorization") == ""
+			own := answers[round.Load()]
+			lacksToken := own.status == http.StatusUnauthorized && r.Header.Get("Authorization") == ""
 			if lacksToken || r.URL.Path == "/healthz" {
-				w.Header()["Www-Authenticate"] = []string{`Basic realm="a\"b"`, `Negotiate, bearer realm="gateway"`, "NTLM"}
-				w.WriteHeader(own)
+				own.write(w)
 				return
 			}
 			relay.ServeHTTP(w, r)
@@ -114,10 +125,10 @@ func TestAGatewayNeedNotPassHealthz(t *testing.T) {
 		t.Cleanup(gateway.Close)
 		p := team.startProxy(gateway.Listener.Addr().String(), "")
 		job := team.joinPlain(p, testrelay.FixedPort(t))
-		for _, own := range []int{http.StatusUnauthorized, http.StatusNotFound, http.StatusOK} {
-			status.Store(int64(own))
+		for i := range answers {
+			round.Store(int64(i))
 			p.disconnect()
-			session := strconv.Itoa(own)
+			session := strconv.Itoa(i)
 			job.emit(session, "session.started")
 			job.do("flush", nil)
 			job.do("sessions", nil)

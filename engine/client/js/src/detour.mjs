@@ -60,7 +60,7 @@ const pathAt = ({ pathname }, route) => pathname.replace(/\/$/, "") + route;
 /** Reports whether a list of challenges has one for a bearer token. Quoted text does not count. @param {string} challenges */
 function offersBearer(challenges) {
 	const unquoted = challenges.replace(/"(\\.|[^"\\])*"?/g, "");
-	return /(^|,)\s*bearer\b/i.test(unquoted);
+	return /(^|,)\s*bearer(?![\w-]|\s*=)/i.test(unquoted);
 }
 
 /** Reports whether the answer to a request without a token is the relay's or its gateway's, and not the proxy's own (R4453). @param {Answer} answer */

@@ -205,7 +205,7 @@ def _shows_relay(refusal: StatusError) -> bool:
     """
     if refusal.status == 401:
         unquoted = re.sub(r'"(\\.|[^"\\])*"?', "", refusal.challenges)
-        return bool(re.search(r"(^|,)\s*bearer\b", unquoted, re.IGNORECASE))
+        return bool(re.search(r"(?i)(^|,)\s*bearer(?![\w-]|\s*=)", unquoted))
     return refusal.status == 426 and refusal.is_from_relay
 
 
