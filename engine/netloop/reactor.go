@@ -36,9 +36,8 @@ type reactor struct {
 }
 
 const (
-	// drainStride is how many connections are handled between clock checks; a
-	// write costs 7 to 9 us.
-	drainStride = 8
+	// closeStride is how many connections are closed between clock checks.
+	closeStride = 8
 	// keptList is the largest capacity that an emptied list keeps for reuse. A larger
 	// one is freed, so that one burst does not hold memory for good.
 	keptList = 1024
@@ -91,9 +90,9 @@ func (r *reactor) noteWritable(c *conn) {
 // pending closes.
 func (r *reactor) Drain(deadline time.Time) (more bool) {
 	r.closeSoon()
-	for n := 1; r.nextWritable(); n++ {
-		if n%drainStride == 0 && !r.loop.Now().Before(deadline) {
-			return r.notifyingAt < len(r.notifying)
+	for r.nextWritable() {
+		if !r.loop.Now().Before(deadline) { // after each, since one may write megabytes
+			return true // r.writable may hold more, whose wake-up this turn has used
 		}
 	}
 	return false
@@ -128,7 +127,7 @@ func (r *reactor) closeSome() {
 	deadline := r.loop.Now().Add(loop.PassBudget)
 	for n := 1; len(r.toClose) > 0; n++ {
 		r.closeNext()
-		if n%drainStride == 0 && len(r.toClose) > 0 && !r.loop.Now().Before(deadline) {
+		if n%closeStride == 0 && len(r.toClose) > 0 && !r.loop.Now().Before(deadline) {
 			r.loop.Wake() // let the sockets run first
 			break
 		}

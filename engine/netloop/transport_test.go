@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
@@ -146,6 +148,40 @@ func TestWantWritableOnce(t *testing.T) {
 	onLoop(t, p.l, func() {})
 	if n := len(calls); n != 0 {
 		t.Errorf("%d calls too many", n)
+	}
+}
+
+// A handler may write megabytes when its socket is writable, so a turn whose time is up
+// serves only one such socket. Those that become writable meanwhile are not forgotten.
+func TestWritableSocketsTakeTurns(t *testing.T) {
+	const n = 20
+	peers := make(chan *peer, n)
+	turns := make(chan int64, n)
+	s := serve(t, Config{Loops: 1}, with(peers, func(p *peer) {
+		p.writable = func(p *peer) {
+			for end := p.l.Now().Add(loop.PassBudget); p.l.Now().Before(end); {
+				runtime.Gosched()
+			}
+			turns <- p.l.Turns()
+		}
+	}), func(s *Server) { s.checkEvery = time.Hour }) // no other wake
+	ps := make([]*peer, n)
+	for i := range ps {
+		s.dial(t)
+		ps[i] = recv(t, "connection", peers)
+	}
+	onLoop(t, ps[0].l, func() {
+		for _, p := range ps[1:] {
+			p.WantWritable()
+		}
+	})
+	seen := map[int64]bool{recv(t, "OnWritable", turns): true}
+	onLoop(t, ps[0].l, ps[0].WantWritable)
+	for range n - 1 {
+		seen[recv(t, "OnWritable", turns)] = true
+	}
+	if len(seen) != n {
+		t.Errorf("%d sockets were served in %d turns", n, len(seen))
 	}
 }
 
