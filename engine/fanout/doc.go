@@ -96,6 +96,13 @@
 // dropped and a new snapshot is sent later. A [Table] indexes its snapshots, so that mirrors
 // stay cheap even if their filters all differ.
 //
+// # A large event
+//
+// Writing a megabyte to a thousand members takes hundreds of turns. So a large batch, of one
+// entry or of many, is set aside, and other groups' small batches pass it in each turn. A few
+// large entries do not count towards a full batch, so neither the matching nor the publishers
+// wait for them.
+//
 // # Publishers that are too fast
 //
 // The set tells its caller when to hold publishers back. The entries of a noisy publisher,
@@ -144,8 +151,8 @@
 //     receives nothing more. A member in CatchUp skips withdrawn entries (those that
 //     [stream.Log.Withdraw] has hidden, such as erased events) without a report.
 //   - FANOUT-2 (CORE-4): no step holds up the loop. A set checks the clock every LookWrites
-//     writes, every few hundred selectors, after each compressed unit, and after each step of
-//     catching up. Iterating over the members that are behind copies no list.
+//     writes, every few hundred selectors, after each compressed unit or large write, and after
+//     each step of catching up. Iterating over the members that are behind copies no list.
 //   - FANOUT-3 (CORE-5): a member's memory is bounded. It holds at most HardBytes plus one
 //     event, one step of catching up and one page of a snapshot; SoftBytes of other frames;
 //     one cursor per session in a Resume; 2,048 positions, of which it reports 1,024; and 256
@@ -173,6 +180,10 @@
 //     eight. Within a distance, accounts take turns, and an account's members are served in
 //     the order of their arrival. A distance is a class of members by how much they have left
 //     to read: near, unknown or far.
+//   - FANOUT-10: while a large batch is first in line, other groups' batches get up to a third
+//     of each turn, and the large ones the rest. An awaited batch is not passed. Large entries
+//     count as a backlog only beyond an allowance for the whole loop, and a batch is built in
+//     pieces, so no group copies more than twice BatchBytes and one entry.
 //
 // Some consequences are easy to miss:
 //
@@ -192,6 +203,8 @@
 //     longer be in ingest order (R193).
 //   - Continuing from the session buffers when the log overtakes a member without a Cursor:
 //     events without a sequence number are not buffered, and would vanish (CORE-7).
+//   - Moving an unfinished large batch to the end of the line: a small batch would still wait
+//     for every group of one member, and each group would hold its own copy meanwhile.
 //   - A Bloom filter of each loop's keys in the Waker: keys could not be removed, and the
 //     exact table causes under 1 % of the time spent waiting for locks.
 //
@@ -206,6 +219,7 @@
 //	which groups get an entry                          matcher.go: matcher; index.go
 //	which members share a group                        group.go: appendGroupKey
 //	when a batch is written, and its priority          scheduler.go: scheduler.schedule
+//	how small batches pass large ones                  scheduler_large.go
 //	how long a loop sleeps between flushes             scheduler_sleep.go: flushSleep
 //	when publishers are held back                      scheduler_backpressure.go
 //	which member catches up next                       catchup.go: catchUp, distance;

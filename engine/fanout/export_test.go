@@ -23,6 +23,14 @@ func (m *Member) UnsentBatches() (all []*Batch) {
 	return all
 }
 
+// CopiedBytes returns the size of the frames that were copied into the batches of m's output.
+func (m *Member) CopiedBytes() (n int) {
+	for _, b := range m.UnsentBatches() {
+		n += len(b.buf)
+	}
+	return n
+}
+
 // Positions returns how many positions the group of m holds.
 func (m *Member) Positions() int { return len(m.group.last) }
 
@@ -34,6 +42,9 @@ func (m *Member) OwnPositions() int { return len(m.base) }
 
 // Spare returns how many batches wait for their next use.
 func (s *Set) Spare() int { return len(s.memory.batches.spare) }
+
+// ExemptBytes returns how much of the unsent batches counts as no backlog.
+func (s *Set) ExemptBytes() int { return s.scheduler.exemptions.unsent }
 
 // BacklogSample is how many lagging members Backlog looks at.
 const BacklogSample = backlogSample

@@ -87,6 +87,7 @@ func newShape(rng *rand.Rand) shape {
 				SoftBytes:   int64(soft),
 				HardBytes:   int64(soft * pick(1, 2, 4, 100)),
 				BatchBytes:  pick(50, 300, 1000, 128<<10),
+				LargeBytes:  pick(2, 40, 150, 16<<10),
 				LagBytes:    pick(50, 200, 1000, 16<<10),
 				WindowBytes: pick(50, 200, 1000, 256<<10),
 				LookWrites:  pick(1, 1, 2, 32),
@@ -169,6 +170,9 @@ func play(sh shape, ops []op) (err error) {
 		_, unwritten := set.NoisyFrom()
 		if behind || unwritten {
 			return errors.New("all is written, and publishers still wait")
+		}
+		if n := set.ExemptBytes(); n != 0 {
+			return fmt.Errorf("FANOUT-10: all is written, and %d bytes are still exempt", n)
 		}
 	}
 	return nil

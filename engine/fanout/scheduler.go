@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
@@ -25,14 +26,14 @@ const (
 )
 
 // scheduler owns the unsent batches of all groups, and decides when each is written. It also
-// tells publishers when to wait (scheduler_backpressure.go), and lets the loop sleep while no
-// batch is due (scheduler_sleep.go).
+// tells publishers when to wait (scheduler_backpressure.go), lets small batches pass large ones
+// (scheduler_large.go), and lets the loop sleep while no batch is due (scheduler_sleep.go).
 //
 // Invariants:
 //
-//   - Every unsent batch is in unsent. It either waits for its timer (rankHeld), is in the
-//     due list of its rank, or waits behind its group's sealed batch.
-//   - A group has at most one batch in the due lists, so its events are written in order.
+//   - Every unsent batch is in unsent. It either waits for its timer (rankHeld), is in due or
+//     aside under its rank, or waits behind its group's sealed batch.
+//   - A group has at most one batch in due and aside, so its events are written in order.
 //   - A batch's rank never falls.
 type scheduler struct {
 	// Immutable after construction.
@@ -44,11 +45,13 @@ type scheduler struct {
 	unsent      batchList        // all unsent batches, oldest first
 	firstRecent *unsentBatch     // the oldest of them that makeOldDue has not made due
 	due         [ranks]batchList // ready to be written, by rank; due[rankHeld] stays empty
+	aside       [ranks]batchList // likewise, but large, so those in due may pass them
 	full        int              // how many open batches are full and stop the matching
 	pause       loop.Timer       // while it is set, routine batches wait; see Set.endPass
 	sleep       flushSleep
 	noisy       noisyBatches
 	overflow    overflow
+	exemptions  exemptions
 	behind      behind
 
 	spare      []*unsentBatch // free list
@@ -64,19 +67,22 @@ func (sc *scheduler) init(lp *loop.Loop, log *stream.Log, limits Limits) {
 	sc.sleep.timer.Fire = func() { sc.sleep.on.Store(false) } // the turn goes on to read the log
 }
 
-// schedule decides when p is written, now that e has been added to it for sub. members is the
+// schedule decides when p is written, now that r has been added to it for sub. members is the
 // number of members on the loop.
 //
 // A write costs far more than its bytes, so a batch waits for more records as long as its
 // subscribers allow. The first case that matches decides. A batch's rank only ever rises: when
 // an urgent entry joins non-urgent ones, all of them are sent at once, which keeps their order.
-func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *step, members int) {
+func (sc *scheduler) schedule(p *unsentBatch, r *Record, sub *Sub, step *step, members int) {
+	e := r.entry
+	exempt := sc.exempt(p, r, sub)
+	full := p.backlog() >= sc.limits.BatchBytes
 	switch {
-	case p.size >= sc.limits.BatchBytes && sc.mayOverflow(sub, step):
+	case full && sc.mayOverflow(sub, step):
 		// The batch is full, but the publishers can be made to wait for its write, so matching
 		// need not stop. An urgent entry further on in the log is then not delayed.
 		sc.scheduleOverflow(p, e, step.noisy)
-	case p.size >= sc.limits.BatchBytes && (!sub.mirrors || int64(p.size) >= sc.mirrorBatchBytes()):
+	case full && (!sub.mirrors || int64(p.backlog()) >= sc.mirrorBatchBytes()):
 		// A full batch stops the matching for every group of the loop, so it is written
 		// first.
 		if !p.full {
@@ -87,14 +93,17 @@ func (sc *scheduler) schedule(p *unsentBatch, e *stream.Entry, sub *Sub, step *s
 	case step.noisy && sc.noisyIsDue(p, e, sub):
 		// A noisy publisher's entries get routine priority, even the urgent ones. Otherwise
 		// one publisher could fill the urgent queues ahead of all others.
-		sc.scheduleNoisy(p, e)
+		sc.makeDue(p, rankRoutine, e.Pos())
+		if !exempt {
+			sc.holdNoisy(p, e)
+		}
 	case e.Awaited:
 		sc.makeDue(p, rankAwaited, e.Pos())
 	case e.Urgent:
 		sc.makeDue(p, rankUrgent, e.Pos())
 	case p.rank != rankHeld:
 		// The batch is due already, and a routine entry goes along.
-	case sub.DelayMillis == 0:
+	case sub.DelayMillis == 0, p.exempt > 0 && p.size >= sc.limits.BatchBytes:
 		sc.makeDue(p, rankRoutine, e.Pos())
 	case p.delay == 0 || sub.DelayMillis < p.delay || step.arrival.Before(p.arrival):
 		// The first record sets the timer. A later one can be due earlier if its subscription
@@ -161,9 +170,19 @@ func (sc *scheduler) raise(p *unsentBatch, to rank) {
 		sc.raise(sealed, to)
 		return
 	}
-	sc.due[p.rank].remove(p, byTurn)
+	sc.dequeue(p)
 	p.rank = to
 	sc.due[to].push(p, byTurn)
+}
+
+// dequeue takes p out of due or aside, if it is in one of them.
+func (sc *scheduler) dequeue(p *unsentBatch) {
+	lists := &sc.due
+	if p.aside {
+		lists = &sc.aside
+	}
+	lists[p.rank].remove(p, byTurn)
+	p.aside = false
 }
 
 // older reports whether matching has advanced by 1/share of the log's capacity, in entries or
@@ -197,9 +216,10 @@ func (sc *scheduler) queueOpen(g *Group) {
 // nextDue returns the batch to write next, or nil if none is due. That is the first batch of
 // the highest rank. If oldest is true, it is the oldest of the ranks' first batches instead.
 func (sc *scheduler) nextDue(oldest bool, matched logOffset) (next *unsentBatch) {
+	sc.setLargeAside()
 	lowest := sc.lowestDue(matched)
 	for r := rankAwaited; r >= lowest; r-- {
-		if p := sc.due[r].head; p != nil && (next == nil || (oldest && p.first < next.first)) {
+		if p := cmp.Or(sc.aside[r].head, sc.due[r].head); p != nil && (next == nil || (oldest && p.first < next.first)) {
 			next = p
 		}
 	}
@@ -208,7 +228,7 @@ func (sc *scheduler) nextDue(oldest bool, matched logOffset) (next *unsentBatch)
 
 func (sc *scheduler) dueCount(matched logOffset) (n int) {
 	for r := sc.lowestDue(matched); r < ranks; r++ {
-		n += sc.due[r].count
+		n += sc.due[r].count + sc.aside[r].count
 	}
 	return n
 }
@@ -223,7 +243,9 @@ func (sc *scheduler) lowestDue(matched logOffset) rank {
 	return rankState
 }
 
-func (sc *scheduler) hasRoutineDue() bool { return sc.due[rankRoutine].count > 0 }
+func (sc *scheduler) hasRoutineDue() bool {
+	return sc.due[rankRoutine].count+sc.aside[rankRoutine].count > 0
+}
 
 // pauseUntil holds back the batches that are not urgent until t; see lowestDue.
 func (sc *scheduler) pauseUntil(t time.Time) { sc.lp.Schedule(&sc.pause, t) }

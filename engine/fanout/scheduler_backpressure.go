@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -87,14 +88,12 @@ type noisyBatches struct {
 // is made to wait before the batch fills up. Otherwise e is scheduled like any non-urgent
 // entry.
 func (sc *scheduler) noisyIsDue(p *unsentBatch, e *stream.Entry, sub *Sub) bool {
-	mayWait := !e.Urgent && sub.DelayMillis > 0 && p.size < sc.limits.BatchBytes/2
+	mayWait := !e.Urgent && sub.DelayMillis > 0 && p.backlog() < sc.limits.BatchBytes/2
 	return !mayWait
 }
 
-// scheduleNoisy makes p due with non-urgent priority because of e, whose publisher is noisy. It
-// lists p so that the publisher waits until it is written.
-func (sc *scheduler) scheduleNoisy(p *unsentBatch, e *stream.Entry) {
-	sc.makeDue(p, rankRoutine, e.Pos())
+// holdNoisy lists p, which is due, so that the noisy publisher of e waits until it is written.
+func (sc *scheduler) holdNoisy(p *unsentBatch, e *stream.Entry) {
 	if p.noisyAt == 0 {
 		p.noisyAt = e.Pos()
 		sc.noisy.due.push(p, byNoisy)
@@ -122,7 +121,7 @@ const maxOverflow = 64 << 10
 // batch overflows, and it is written in pieces of about BatchBytes. Owned by the loop.
 type overflow struct {
 	records int // the sum of unsentBatch.overflow
-	batches int // how many batches make all publishers wait; see unsentBatch.large
+	batches int // how many batches make all publishers wait; see unsentBatch.holdsAll
 }
 
 // mayOverflow reports whether the entry that is being matched may be added to a full batch for
@@ -140,12 +139,14 @@ func (sc *scheduler) mayOverflow(sub *Sub, step *step) bool {
 func (sc *scheduler) scheduleOverflow(p *unsentBatch, e *stream.Entry, noisy bool) {
 	p.overflow++
 	sc.overflow.records++
+	p.inPieces = true
 	if noisy { // only the noisy publisher waits
-		sc.scheduleNoisy(p, e)
+		sc.makeDue(p, rankRoutine, e.Pos())
+		sc.holdNoisy(p, e)
 		return
 	}
-	if !p.large {
-		p.large = true
+	if !p.holdsAll {
+		p.holdsAll = true
 		sc.overflow.batches++
 	}
 	if e.Awaited {
@@ -158,18 +159,22 @@ func (sc *scheduler) scheduleOverflow(p *unsentBatch, e *stream.Entry, noisy boo
 // endOverflow stops counting a batch that was written or dropped.
 func (sc *scheduler) endOverflow(p *unsentBatch) {
 	sc.overflow.records -= p.overflow
-	if p.large {
+	if p.holdsAll {
 		sc.overflow.batches--
 	}
 }
 
-// splitPiece shortens an open batch that has overflowed to about BatchBytes, and returns the
-// records that it removed. A batch below twice that size stays whole, since a small remainder
-// is not worth a write of its own. The records of one entry stay together, because a member
-// that leaves its group resumes at an entry, not within one.
+// splitPiece shortens an open batch that has grown beyond BatchBytes to about that size, and
+// returns the records that it removed. That bounds the copy which each group builds, and which
+// a stalled member keeps. A batch below twice that size stays whole, since a small remainder is
+// not worth a write of its own, unless its first frame is a whole piece, which needs no copy. The
+// records of one entry stay together, because a member that leaves its group resumes at an
+// entry, not within one.
 func (sc *scheduler) splitPiece(p *unsentBatch) (remainder []Record) {
-	inline := len(p.recs) <= len(p.few) // that memory is recycled with p
-	if p.overflow == 0 || p.size < 2*sc.limits.BatchBytes || inline {
+	if !p.inPieces {
+		return nil
+	}
+	if p.size < 2*sc.limits.BatchBytes && int(p.recs[0].size) < sc.limits.BatchBytes {
 		return nil
 	}
 	var n, size int
@@ -178,6 +183,9 @@ func (sc *scheduler) splitPiece(p *unsentBatch) (remainder []Record) {
 		n++
 	}
 	remainder = p.recs[n:]
+	if len(p.recs) <= len(p.few) { // that memory is recycled with p
+		remainder = slices.Clone(remainder)
+	}
 	p.recs = p.recs[:n:n]
 	return remainder
 }
@@ -191,8 +199,11 @@ func (sc *scheduler) openRemainder(p *unsentBatch, remainder []Record) {
 	next.first, next.firstBytes = p.first, p.firstBytes
 	next.cause, next.planned = p.cause, p.planned
 	next.recs, next.size = remainder, sizeOf(remainder)
-	next.overflow, next.large = p.overflow, p.large
-	p.overflow, p.large = 0, false
+	next.overflow, next.holdsAll = p.overflow, p.holdsAll
+	p.overflow, p.holdsAll = 0, false
+	next.inPieces = true
+	next.exempt = max(next.size-p.backlog(), 0) // the piece takes the exempt bytes first
+	p.exempt -= next.exempt
 	for i := range remainder { // renumber: numbers must rise, and the trailer of p may have taken one
 		remainder[i].n = g.n
 		g.n++

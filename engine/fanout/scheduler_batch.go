@@ -31,11 +31,13 @@ const (
 // collects records. When its turn comes it is sealed: the records move into a Batch, which
 // holds the bytes to write, and later matches open another unsentBatch. Owned by the loop.
 type unsentBatch struct {
-	group *Group
-	rank  rank
-	full  bool // counted in scheduler.full
-	large bool // counted in overflow.batches: all publishers wait until it is written
-	links [3]link
+	group    *Group
+	rank     rank
+	aside    bool // it is in scheduler.aside instead of scheduler.due
+	full     bool // counted in scheduler.full
+	holdsAll bool // counted in overflow.batches: all publishers wait until it is written
+	inPieces bool // it may have grown far beyond BatchBytes; see splitPiece
+	links    [3]link
 
 	first      stream.Pos // of its first record
 	firstBytes int64      // the log's bytes before that entry
@@ -46,6 +48,7 @@ type unsentBatch struct {
 	planned  time.Duration
 	noisyAt  stream.Pos // of the noisy publisher's entry that made it due, or 0
 	overflow int        // how many records it has taken beyond BatchBytes
+	exempt   int        // its bytes that are no backlog; see exemptions
 
 	// While it is open.
 	recs    []Record
@@ -181,7 +184,8 @@ func (sc *scheduler) retire(p *unsentBatch, cursor stream.Pos) (progressed bool)
 		sc.firstRecent = p.links[byAge].next
 	}
 	sc.unsent.remove(p, byAge)
-	sc.due[p.rank].remove(p, byTurn)
+	sc.dequeue(p)
+	sc.exemptions.unsent -= p.exempt
 	sc.endOverflow(p)
 	progressed = sc.noteWritten(cursor)
 	if p.noisyAt != 0 {

@@ -22,6 +22,9 @@ type Limits struct {
 	// for its delay. The default of 128 KiB makes the fixed cost of a write small, and still
 	// does not keep an urgent batch waiting for long.
 	BatchBytes int
+	// LargeBytes is the size from which a batch or an entry is large, and lets small ones pass.
+	// At the default of 16 KiB, a write costs more for its bytes than for its system call.
+	LargeBytes int
 	// LagBytes is the size of a write from a lagging member's queue. It is small, because the
 	// socket has little room, and an event that has left the queue can no longer be dropped if
 	// the peer stops reading.
@@ -45,6 +48,9 @@ func (l Limits) withDefaults() Limits {
 	}
 	if l.BatchBytes == 0 {
 		l.BatchBytes = 128 << 10
+	}
+	if l.LargeBytes == 0 {
+		l.LargeBytes = 16 << 10
 	}
 	if l.LagBytes == 0 {
 		l.LagBytes = 16 << 10

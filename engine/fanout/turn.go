@@ -163,7 +163,7 @@ func (s *Set) addHit(e *stream.Entry, h groupSub) {
 		p = s.scheduler.open(g, e.Pos(), s.matcher.step.bytes)
 	}
 	s.scheduler.push(p, r)
-	s.scheduler.schedule(p, e, g.subs[h.sub], &s.matcher.step, s.members)
+	s.scheduler.schedule(p, &r, g.subs[h.sub], &s.matcher.step, s.members)
 }
 
 // afterMatching tells the other parts, and the publishers, that the cursor has moved.
@@ -180,22 +180,30 @@ func (s *Set) afterMatching(now time.Time) {
 	s.notifyProgress()
 }
 
-// sendDue writes the batches that are due, by rank, or by age if oldest is true. It returns
-// false if the deadline came first.
+// sendDue writes the batches that are due, by rank, or by age if oldest is true. Before the
+// first large one, it lets small ones pass. It returns false if the deadline came first.
 func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
+	passed := false
 	for {
 		p := s.scheduler.nextDue(oldest, s.matcher.offset())
 		if p == nil {
 			break
+		}
+		if p.aside && !passed {
+			deadline = s.letSmallPass(deadline)
+			passed = true
+			continue
 		}
 		if !s.send(p, deadline) {
 			s.scheduler.noteUnwritten()
 			s.reportBehind()
 			return false
 		}
+		eager := !p.group.delays && p.exempt == 0 // a pause would not make a large entry cheaper
 		s.finish(p)
+		s.countInPass(eager)
 	}
-	if s.turn.pass.left > 0 { // the pass's other batches were dropped with their groups
+	if s.turn.pass.left > 0 { // the pass's other batches have passed a large one, or were dropped
 		s.turn.pass.left = 0
 		s.endPass()
 	}
@@ -232,8 +240,8 @@ func (s *Set) send(p *unsentBatch, deadline time.Time) (served bool) {
 			m.proceed()
 		}
 		s.turn.pass.writes++
-		// A noisy publisher's batch is large, so each of its writes takes long.
-		checksClock := s.turn.pass.writes%s.limits.LookWrites == 0 || p.noisyAt != 0
+		// Each write of a large batch takes long, and a noisy publisher's is seldom small.
+		checksClock := s.turn.pass.writes%s.limits.LookWrites == 0 || p.noisyAt != 0 || s.scheduler.isLarge(p)
 		if checksClock && !s.lp.Now().Before(deadline) {
 			return false
 		}
@@ -300,7 +308,6 @@ func (s *Set) deliverAlone(m *Member, recs []Record) {
 func (s *Set) finish(p *unsentBatch) {
 	g, b := p.group, p.batch
 	s.turn.pass.late = max(s.turn.pass.late, s.log.Age(p.cause)-p.planned)
-	s.turn.pass.eager = s.turn.pass.eager || !g.delays
 	if s.scheduler.retire(p, s.matcher.cursor) {
 		s.notifyProgress()
 	}
@@ -317,10 +324,6 @@ func (s *Set) finish(p *unsentBatch) {
 		s.dropGroup(g)
 	} else {
 		s.scheduler.queueOpen(g)
-	}
-	s.turn.pass.left--
-	if s.turn.pass.left == 0 {
-		s.endPass()
 	}
 }
 
@@ -391,6 +394,17 @@ func (s *Set) beginPass(now time.Time) {
 	s.stats.Passes++
 	s.turn.pass = pass{left: s.scheduler.dueCount(s.matcher.offset()), began: now}
 	if s.turn.pass.left == 0 {
+		s.endPass()
+	}
+}
+
+// countInPass counts a batch that was written in its turn. Those that pass a large batch do not
+// count, or they would end the pass before it is written.
+func (s *Set) countInPass(eager bool) {
+	ps := &s.turn.pass
+	ps.eager = ps.eager || eager
+	ps.left--
+	if ps.left == 0 {
 		s.endPass()
 	}
 }

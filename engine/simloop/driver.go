@@ -32,7 +32,7 @@ const (
 // The engine is configured first:
 //
 //	loops 2
-//	limits soft=1000 hard=8000 batch= lag= window= look=
+//	limits soft=1000 hard=8000 batch= large= lag= window= look=
 //	log entries=64 bytes=100000
 //	buffers events=10 sessions=3 bytes=0
 //
@@ -185,6 +185,7 @@ var settings = map[string]func(*Config, *args){
 			SoftBytes:   int64(a.value("soft", 0)),
 			HardBytes:   int64(a.value("hard", 0)),
 			BatchBytes:  a.value("batch", 0),
+			LargeBytes:  a.value("large", 0),
 			LagBytes:    a.value("lag", 0),
 			WindowBytes: a.value("window", 0),
 			LookWrites:  a.value("look", 0),
