@@ -32,7 +32,8 @@
 //			write the bytes, or queue the events if earlier ones are still unsent
 //	in the time that is left, serve the members that are catching up, and check slow ones
 //
-// Each turn matches before it writes, so a busy loop makes larger batches by itself.
+// Each turn matches before it writes, so a busy loop makes larger batches by itself. An
+// adaptive delay ([Sub.AdaptiveDelay]) follows the load: a quiet loop does without it.
 //
 // The protocol classifies an event when it makes the [stream.Entry]. An urgent entry never
 // waits for a subscription's delay; all others are routine. A droppable entry may be dropped
@@ -220,6 +221,7 @@
 //	which members share a group                        group.go: appendGroupKey
 //	when a batch is written, and its priority          scheduler.go: scheduler.schedule
 //	how small batches pass large ones                  scheduler_large.go
+//	how far a quiet loop shortens a delay              scheduler_prompt.go: promptBudget
 //	how long a loop sleeps between flushes             scheduler_sleep.go: flushSleep
 //	when publishers are held back                      scheduler_backpressure.go
 //	which member catches up next                       catchup.go: catchUp, distance;

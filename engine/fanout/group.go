@@ -55,7 +55,7 @@ func appendGroupKey(b []byte, m *Member) []byte {
 	b = binary.AppendUvarint(b, uint64(m.out.coding))
 	for _, s := range m.subs {
 		c := s.Selector.Canonical()
-		b = append(b, byte(s.Form), boolByte(s.Track), boolByte(s.Cursor != nil))
+		b = append(b, byte(s.Form), boolByte(s.Track), boolByte(s.Cursor != nil), boolByte(s.AdaptiveDelay))
 		b = binary.AppendUvarint(b, uint64(s.DelayMillis))
 		b = binary.AppendUvarint(b, uint64(len(c)))
 		b = append(b, c...)

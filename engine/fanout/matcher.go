@@ -77,6 +77,7 @@ type step struct {
 	since          time.Time // when the step's entries were appended, at the earliest
 	bytes          int64     // of the log, before the entry that is being matched
 	held           int       // members whose groups have been given a timer in this step
+	loops          int       // that have subscribers, including this one
 	publishersWait bool      // see Set.PublishersWait
 
 	// Of the entry that is being matched.
@@ -86,7 +87,7 @@ type step struct {
 
 // beginStep starts a step of matching, for entries that have been in the log since since.
 func (mt *matcher) beginStep(now, since time.Time, publishersWait bool) {
-	mt.step = step{began: now, since: since, bytes: mt.passed.Load(), publishersWait: publishersWait}
+	mt.step = step{began: now, since: since, bytes: mt.passed.Load(), loops: 1 + mt.otherActiveSets(), publishersWait: publishersWait}
 }
 
 // endStep records that the entries before p have been matched.

@@ -85,7 +85,9 @@ type Sub struct {
 	// DelayMillis is how long an entry that is not Urgent may wait, so that it
 	// shares a write with later ones.
 	DelayMillis uint16
-	mirrors     bool // it belongs to a Mirror
+	// AdaptiveDelay lets a loop with few writes to make shorten that wait, down to none.
+	AdaptiveDelay bool
+	mirrors       bool // it belongs to a Mirror
 	// Data is for the owner's use.
 	Data any
 	// Cursor may be nil.

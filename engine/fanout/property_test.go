@@ -287,6 +287,7 @@ func (r *run) subscribe(o op) {
 		panic(err)
 	}
 	sub := &fanout.Sub{ID: "a", Selector: selector, Track: o.c%7 > 0, DelayMillis: uint16(r.delays[o.d/5%len(r.delays)])}
+	sub.AdaptiveDelay = o.c%3 == 1
 	if r.tagged {
 		slot := o.c % 4
 		generation := 0

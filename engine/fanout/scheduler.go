@@ -27,7 +27,8 @@ const (
 
 // scheduler owns the unsent batches of all groups, and decides when each is written. It also
 // tells publishers when to wait (scheduler_backpressure.go), lets small batches pass large ones
-// (scheduler_large.go), and lets the loop sleep while no batch is due (scheduler_sleep.go).
+// (scheduler_large.go), shortens delays on a quiet loop (scheduler_prompt.go), and lets the loop
+// sleep while no batch is due (scheduler_sleep.go).
 //
 // Invariants:
 //
@@ -49,6 +50,7 @@ type scheduler struct {
 	full        int              // how many open batches are full and stop the matching
 	pause       loop.Timer       // while it is set, routine batches wait; see Set.endPass
 	sleep       flushSleep
+	prompt      promptBudget
 	noisy       noisyBatches
 	overflow    overflow
 	exemptions  exemptions
@@ -105,11 +107,15 @@ func (sc *scheduler) schedule(p *unsentBatch, r *Record, sub *Sub, step *step, m
 		// The batch is due already, and a routine entry goes along.
 	case sub.DelayMillis == 0, p.exempt > 0 && p.size >= sc.limits.BatchBytes:
 		sc.makeDue(p, rankRoutine, e.Pos())
+	case sub.AdaptiveDelay && !p.charged:
+		p.charged = true
+		sc.prompt.spend(len(p.group.members), step)
+		sc.hold(p, e, sub, step, members)
 	case p.delay == 0 || sub.DelayMillis < p.delay || step.arrival.Before(p.arrival):
 		// The first record sets the timer. A later one can be due earlier if its subscription
 		// has a shorter delay, or if it arrived earlier: entries that are appended together are
 		// ordered by fleet (group of publishers), not by time.
-		sc.hold(p, e, sub.DelayMillis, step, members)
+		sc.hold(p, e, sub, step, members)
 	}
 }
 
@@ -119,14 +125,18 @@ func (sc *scheduler) schedule(p *unsentBatch, r *Record, sub *Sub, step *step, m
 // mirror may need a new snapshot.
 func (sc *scheduler) mirrorBatchBytes() int64 { return sc.limits.SoftBytes * 3 / 4 }
 
-// hold sets the timer of p so that e is written within millis of its arrival, unless the timer
-// already fires earlier.
+// hold sets the timer of p so that e is written within the delay of sub, counted from its
+// arrival, unless the timer already fires earlier.
 //
 // One entry may match thousands of members with the same delay. To spread their writes over
 // time, each group that gets a timer in a step of matching waits a little less than the one
 // before, in proportion to the members so far. The groups then stay out of phase.
-func (sc *scheduler) hold(p *unsentBatch, e *stream.Entry, millis uint16, step *step, members int) {
+func (sc *scheduler) hold(p *unsentBatch, e *stream.Entry, sub *Sub, step *step, members int) {
 	pos, arrival := e.Pos(), step.arrival
+	millis := sub.DelayMillis
+	if sub.AdaptiveDelay {
+		millis = sc.prompt.shorten(millis, step)
+	}
 	if p.delay != 0 && arrival.Before(p.arrival) {
 		millis = min(millis, p.delay)
 	}

@@ -55,6 +55,7 @@ type unsentBatch struct {
 	size    int       // of their frames
 	few     [2]Record // the first memory of recs
 	delay   uint16    // the shortest Sub.DelayMillis so far, if it is held
+	charged bool      // its writes are counted in the promptBudget
 	arrival time.Time // of the entry that last set delay
 	due     time.Time // of timer
 	timer   loop.Timer

@@ -66,6 +66,9 @@ type flushSleep struct {
 func (sc *scheduler) countDelays(g *Group, n int) {
 	d := &sc.sleep
 	for _, sub := range g.subs {
+		if sub.AdaptiveDelay {
+			sc.prompt.subs += n
+		}
 		millis := sub.DelayMillis
 		d.delays[millis] += n
 		switch {
@@ -82,14 +85,23 @@ func (sc *scheduler) countDelays(g *Group, n int) {
 }
 
 // sleepUntilFlush stops routine entries from waking the loop before its next flush. It does
-// nothing if some subscription's delay is too short for that.
-func (sc *scheduler) sleepUntilFlush(now time.Time) {
+// nothing if some subscription's delay is too short for that, or may now be shortened too far.
+func (sc *scheduler) sleepUntilFlush(step *step) {
 	d := &sc.sleep
 	interval := flushInterval(d.shortest)
 	if interval == 0 || d.on.Load() {
 		return
 	}
-	sc.lp.Schedule(&d.timer, sc.lastFlush(now, interval).Add(interval))
+	if sc.prompt.subs > 0 {
+		interval = flushInterval(sc.prompt.shorten(d.shortest, step))
+	}
+	if interval == 0 {
+		if !sc.hasRoutineDue() {
+			sc.prompt.spend(1, step) // staying awake has a price too, even without a write
+		}
+		return
+	}
+	sc.lp.Schedule(&d.timer, sc.lastFlush(step.began, interval).Add(interval))
 	d.on.Store(true)
 }
 

@@ -125,7 +125,7 @@ func (s *Set) matchNew(now, deadline time.Time) {
 		}
 	}
 	mt.endStep(p)
-	s.afterMatching(now)
+	s.afterMatching()
 }
 
 // match returns the candidates that select e. It overwrites the list.
@@ -167,11 +167,11 @@ func (s *Set) addHit(e *stream.Entry, h groupSub) {
 }
 
 // afterMatching tells the other parts, and the publishers, that the cursor has moved.
-func (s *Set) afterMatching(now time.Time) {
+func (s *Set) afterMatching() {
 	matched := s.matcher.offset()
 	// Only a Waker can leave out wake-ups, so a loop without one gains nothing by sleeping.
 	if s.scheduler.unsent.head != nil && s.matcher.router != nil {
-		s.scheduler.sleepUntilFlush(now)
+		s.scheduler.sleepUntilFlush(&s.matcher.step)
 	}
 	s.scheduler.makeOldDue(matched)
 	s.catchUp.releaseWaiting()

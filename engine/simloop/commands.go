@@ -188,6 +188,7 @@ func (d *Driver) subscribe(a *args) error {
 	track := !a.flag("notrack")
 	ack := !a.flag("noack")
 	delay := min(a.value("delay", 0), math.MaxUint16)
+	adaptive := a.flag("adaptive")
 	switch {
 	case a.err != nil:
 		return a.err
@@ -198,7 +199,7 @@ func (d *Driver) subscribe(a *args) error {
 		if c.Ended() {
 			continue
 		}
-		sub := &fanout.Sub{ID: id, Selector: selector, Form: stream.Form(form), Track: track, DelayMillis: uint16(delay)}
+		sub := &fanout.Sub{ID: id, Selector: selector, Form: stream.Form(form), Track: track, DelayMillis: uint16(delay), AdaptiveDelay: adaptive}
 		if ack {
 			c.Subscribe(sub, plan)
 		} else {

@@ -41,7 +41,7 @@ const (
 //	append s1 0:5 [id=x] [key=x] [sev=notice] [size=300] [n=10] [k=v ...]
 //	socket c1 [loop=0] [accept=512|all] [finite]
 //	subscribe c1 id=a [filter=session:s1] [from=s1@0:3,s2@-|all] [extra=s3]
-//	          [form=1] [delay=MILLISECONDS] [notrack] [noack]
+//	          [form=1] [delay=MILLISECONDS] [adaptive] [notrack] [noack]
 //	unsubscribe c1 a [noack]
 //	reply c1 text
 //	urgent c1 text

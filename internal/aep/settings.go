@@ -137,7 +137,7 @@ func (m *Module) Declare(s *settings.Set) {
 	s.Optional("AEP_MAX_FROM", "same as AEP_MAX_SESSIONS", settings.Int(&m.MaxFrom, 0, math.MaxInt),
 		"maximum resume positions in one subscription")
 	s.Add("SLUICE_DELAY", "0", settings.Seconds(&m.Delay, 0, aep.MaxDelay),
-		"how long routine events may wait for a subscriber that asks for no delay, such as 250ms; at most 10s")
+		"how long a busy relay may hold routine events for a subscriber that asks for no delay, such as 250ms; at most 10s")
 	s.Add("SLUICE_MIN_DELAY", "0", settings.Seconds(&m.MinDelay, 0, aep.MaxDelay),
 		"minimum delay of routine events for every subscriber; at most 10s")
 	s.Add("SLUICE_WATCH_TICK", aepserver.DefaultWatchTick.String(), settings.Seconds(&m.WatchTick, minWatchTick, maxWatchTick),

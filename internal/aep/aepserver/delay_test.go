@@ -258,12 +258,52 @@ func TestDelayInForce(t *testing.T) {
 	}
 }
 
-// loadGrants gives each grant the right to observe and the token "t-NAME".
+// Covers R1023 and R1027.
+func TestAQuietRelayDoesWithoutOnlyItsOwnDelay(t *testing.T) {
+	for _, c := range []struct {
+		relayMin               time.Duration
+		grant, grantMin, asked string
+		prompt                 bool
+	}{
+		{prompt: true},
+		{asked: "soon", prompt: true},
+		{asked: "10s"},
+		{asked: "1m"},
+		{grant: "10s"},
+		{grantMin: "1ms"},
+		{relayMin: time.Millisecond},
+	} {
+		aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+			r.Config.Delay, r.Config.MinDelay = aep.MaxDelay, c.relayMin
+			reader := auth.GrantSpec{Name: "g", Fleet: "blue", Delay: c.grant, MinDelay: c.grantMin}
+			loadGrants(r, reader, auth.GrantSpec{Name: "blue", Fleet: "blue", May: []string{"publish"}})
+			readers := delayedReaders{r.JoinAs("g"), r.JoinAs("g"), r.Dial(), r.Dial()}
+			readers[0].Say(`{"type":"subscribe","delay":"` + c.asked + `"}`)
+			readers[1].Say(`{"type":"subscribe","cursor":"now","delay":"` + c.asked + `"}`)
+			readers[2].Send("GET /stream?access_token=t-g&delay=" + c.asked + " HTTP/1.0\r\n\r\n")
+			readers[3].Send("GET /stream?access_token=t-g&cursor=now&delay=" + c.asked + " HTTP/1.0\r\n\r\n")
+			r.Settle()
+			for _, w := range readers {
+				aeptest.WantInOrder(t, w.Text(), "delay", "10s")
+			}
+			postNow(r, aeptest.Routine(0))
+			if !c.prompt {
+				readers.want(fmt.Sprintf("%+v: at once", c), "")
+				r.Pass(aep.MaxDelay + aeptest.Tick)
+			}
+			readers.want(fmt.Sprintf("%+v", c), "e0")
+		})
+	}
+}
+
+// loadGrants gives each grant the token "t-NAME", and the right to observe unless it has others.
 func loadGrants(r *aeptest.Rig, specs ...auth.GrantSpec) {
 	r.T.Helper()
 	var access auth.Access
 	for _, spec := range specs {
-		spec.May = []string{"observe"}
+		if spec.May == nil {
+			spec.May = []string{"observe"}
+		}
 		if err := access.Add("t-"+spec.Name, spec); err != nil {
 			r.T.Fatal(err)
 		}

@@ -57,7 +57,7 @@ type streamRequest struct {
 	filter    *aep.Filter
 	ceiling   aep.Ceiling
 	plan      fanout.Plan
-	delay     aep.Delay // zero unless it is live
+	delay     delay // zero unless it is live
 	live      bool
 	notices   bool
 	showFleet bool
@@ -314,8 +314,8 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	}
 	// All streams share these bytes, so each addition works on a copy.
 	opened := st.s.boot.Load().opened
-	if req.delay != (aep.Delay{}) {
-		st.s.logDelayWarning(p, st.grant, req.delay)
+	if req.delay != (delay{}) {
+		st.s.logDelayWarning(p, st.grant, req.delay.Delay)
 		opened = req.delay.AppendTo(slices.Clone(opened))
 	}
 	if req.showFleet {
@@ -340,7 +340,7 @@ func (st *eventStream) openingBlock(start history.Cursor) []byte {
 // appendWarnings appends the comments that say how the stream differs from what its client
 // may expect.
 func (st *eventStream) appendWarnings(dst []byte, req streamRequest) []byte {
-	dst = st.appendDelay(dst, req.delay)
+	dst = st.appendDelay(dst, req.delay.Delay)
 	if req.ignored != "" {
 		dst = append(dst, st.comment("warning "+req.ignored)...)
 	}
@@ -358,7 +358,7 @@ func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 		st.reader.End = s.store.Head()
 	}
 	selects, _ := s.hub.Confine(st.grant, st.fleet, req.filter, fanout.Plan{})
-	sub := &fanout.Sub{Selector: selects, Form: req.form(wire), DelayMillis: delayMillis(req.delay), Cursor: &st.reader.Cursor}
+	sub := req.delay.applyTo(&fanout.Sub{Selector: selects, Form: req.form(wire), Cursor: &st.reader.Cursor})
 	st.peer.Subscribe(sub, fanout.Plan{}, nil)
 }
 
@@ -371,7 +371,7 @@ func (st *eventStream) subscribe(req streamRequest, wire int) {
 		}
 	}
 	selects, plan := st.s.hub.Confine(st.grant, st.fleet, req.filter, req.plan)
-	p.Subscribe(&fanout.Sub{Selector: selects, Form: req.form(wire), DelayMillis: delayMillis(req.delay)}, plan, nil)
+	p.Subscribe(req.delay.applyTo(&fanout.Sub{Selector: selects, Form: req.form(wire)}), plan, nil)
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
 		st.s.replayersOf(st.fleet).Add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
 	}

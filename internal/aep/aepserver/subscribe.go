@@ -35,8 +35,8 @@ func (k *socket) onSubscribe(msg []byte) {
 	sub.next, k.subs = k.subs, sub
 	k.FilterBytes += sub.filterBytes
 	delay := k.s.delayOf(k.grant, req.Delay)
-	k.s.logDelayWarning(k.peer, k.grant, delay)
-	sub.DelayMillis = delayMillis(delay)
+	k.s.logDelayWarning(k.peer, k.grant, delay.Delay)
+	delay.applyTo(&sub.Sub)
 	reply := delay.AppendTo(aep.AppendSubscribed(nil, req.IDRaw))
 	if req.ShowFleet {
 		reply = aep.AppendShowsFleet(reply)

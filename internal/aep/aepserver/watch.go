@@ -54,8 +54,8 @@ func stateRefusal(f *aep.RowFilter) string {
 
 // beginWatch is begin for a stream of rows.
 func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
-	st.s.logDelayWarning(st.peer, st.grant, req.delay)
-	st.s.newWatcher(st.peer, wire, &st.grant).Set(listing.Watch{Selector: req.watched, Delay: req.delay}, nil)
+	st.s.logDelayWarning(st.peer, st.grant, req.delay.Delay)
+	st.s.newWatcher(st.peer, wire, &st.grant).Set(listing.Watch{Selector: req.watched, Delay: req.delay.Delay}, nil)
 	st.peer.SetHeartbeat(st.pingInterval())
 	return st.appendWarnings(st.openingBlock(req.start), req)
 }
@@ -115,7 +115,7 @@ func (k *socket) parseWatch(req *aep.Subscribe) (listing.Watch, *aep.ErrorFrame)
 	if refusal := k.refusalToKeep(growth); refusal != nil {
 		return listing.Watch{}, refusal
 	}
-	return listing.Watch{Selector: selector, Delay: k.s.delayOf(k.grant, req.Delay), ID: id, IDRaw: req.IDRaw}, nil
+	return listing.Watch{Selector: selector, Delay: k.s.delayOf(k.grant, req.Delay).Delay, ID: id, IDRaw: req.IDRaw}, nil
 }
 
 // endWatch ends the socket's watch if it has that id, and reports whether it did.

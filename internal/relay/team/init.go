@@ -23,7 +23,7 @@ const teamText = `# The settings of a team's relay, from "sluice init". Those in
 SLUICE_ACCESS=` + accessFile + `
 SLUICE_SURFACES=aep
 %s
-# Routine events may wait this long and share a write. Questions never wait.
+# Under load, routine events may wait this long and share a write. Questions never wait.
 SLUICE_DELAY=250ms
 `
 
