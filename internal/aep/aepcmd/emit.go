@@ -78,7 +78,8 @@ func (a *app) emitCommand() *cli.Command {
 				Name: emitTimeout, Usage: "give up when the relay has accepted nothing for this `DURATION`", DefaultText: "never",
 			},
 			&cmdline.DurationFlag{
-				Name: emitLinger, Usage: "maximum `DURATION` to wait before sending an incomplete batch", Value: publish.DefaultLinger,
+				Name: emitLinger, Usage: "maximum `DURATION` to wait before sending an incomplete batch",
+				DefaultText: publish.DefaultLinger.String() + " since the previous request",
 			},
 			&cli.IntFlag{
 				Name: emitBatch, Usage: "send at most `N` events per request", Value: publish.DefaultBatchLines,
@@ -155,7 +156,7 @@ func (a *app) emitOptions(cmd *cli.Command) (publish.Options, error) {
 		return o, cmdline.UsageError{Err: fmt.Errorf("--%s and --%s must be at least 1", emitBatch, emitBatchBytes)}
 	case o.Linger < 0 || o.Timeout < 0:
 		return o, cmdline.UsageError{Err: fmt.Errorf("--%s and --%s must not be negative", emitLinger, emitTimeout)}
-	case o.Linger == 0:
+	case o.Linger == 0 && cmd.IsSet(emitLinger):
 		o.Linger = time.Nanosecond // 0 would be the default
 	}
 	if !cmd.Bool(emitWS) {

@@ -1,6 +1,7 @@
 package aepcmd
 
 import (
+	"context"
 	"io"
 	"os"
 	"path/filepath"
@@ -9,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
@@ -93,6 +96,26 @@ func TestEmitRepeats(t *testing.T) {
 	if !strings.Contains(strings.Join(strings.Fields(help), " "), "may get an event twice") {
 		t.Errorf("%q", help)
 	}
+}
+
+// Only a --linger that is given reaches the publisher, which has its own default.
+func TestEmitLinger(t *testing.T) {
+	f := func(want time.Duration, args ...string) {
+		t.Helper()
+		a := new(app)
+		cmd := a.emitCommand()
+		cmd.Action = func(_ context.Context, cmd *cli.Command) error {
+			o, err := a.emitOptions(cmd)
+			if o.Linger != want {
+				t.Errorf("%q: the linger is %s, want %s", args, o.Linger, want)
+			}
+			return err
+		}
+		fixture.NoError(t, cmd.Run(t.Context(), append([]string{"emit"}, args...)))
+	}
+	f(0)
+	f(200*time.Millisecond, "--linger=200ms")
+	f(time.Nanosecond, "--linger=0")
 }
 
 // R2435: the first signal ends the input. What was read is in, but that is no success.

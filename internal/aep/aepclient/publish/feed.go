@@ -16,6 +16,9 @@ const (
 	maxReadBytes = 256 << 10
 	// spareBytes is the largest batch whose memory is used again.
 	spareBytes = 16 << 20
+	// burstGap is how long the input must be silent before a batch leaves early. A
+	// file or a burst takes several reads, and should not take several requests.
+	burstGap = 5 * time.Millisecond
 )
 
 // line locates a line, without its LF, in the body of a batch.
@@ -60,6 +63,7 @@ func (b *batch) bytes(from, to int) []byte {
 type limits struct {
 	lines, bytes, lineBytes int
 	linger                  time.Duration // maximum wait before an incomplete batch is sent
+	prompt                  bool          // linger counts from the previous batch
 }
 
 // feed cuts an input into batches. One goroutine runs read, another calls next.
@@ -81,6 +85,9 @@ type feed struct {
 	err     error // of the input
 	added   int64 // bytes in the bodies of all batches
 	allowed int64 // reading waits while so many are added
+
+	readAt  time.Time // when the latest read began
+	takenAt time.Time // when next last returned a batch; zero before the first
 }
 
 func newFeed(l limits) *feed {
@@ -122,6 +129,7 @@ func (s feedSource) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	wanted := int(min(int64(s.limits.bytes), s.allowed-s.added))
+	s.readAt = time.Now()
 	s.mu.Unlock()
 	n, err := s.r.Read(p[:min(len(p), max(wanted, minReadBytes), maxReadBytes)])
 	s.mu.Lock()
@@ -205,7 +213,7 @@ func (f *feed) next() (*batch, error) {
 	defer f.mu.Unlock()
 	for {
 		b := f.open
-		wait := f.limits.linger - time.Since(b.begun)
+		wait := f.waitLocked()
 		switch {
 		case f.stopped, b.input == 0 && b.empty() && f.ended:
 			return nil, f.err
@@ -217,6 +225,7 @@ func (f *feed) next() (*batch, error) {
 				f.open = new(batch)
 			}
 			f.full = false
+			f.takenAt = time.Now()
 			f.changed.Broadcast()
 			return b, nil
 		default:
@@ -225,6 +234,17 @@ func (f *feed) next() (*batch, error) {
 			wake.Stop()
 		}
 	}
+}
+
+// waitLocked returns how much longer the open batch waits for more lines.
+func (f *feed) waitLocked() time.Duration {
+	longest := time.Until(f.open.begun.Add(f.limits.linger))
+	if !f.limits.prompt {
+		return longest
+	}
+	forPrevious := time.Until(f.takenAt.Add(f.limits.linger))
+	forBurst := time.Until(f.readAt.Add(burstGap))
+	return min(longest, max(forPrevious, forBurst))
 }
 
 // wake wakes next. Taking the lock prevents a lost wake-up.

@@ -51,11 +51,14 @@ type Stats struct {
 
 // Options say how Run sends. The zero value of a field is its default.
 type Options struct {
-	BatchLines int           // maximum lines per request
-	BatchBytes int           // maximum bytes per request; a single line may exceed it
-	LineBytes  int           // longer lines are refused locally
-	Linger     time.Duration // HTTP: maximum wait before an incomplete batch is sent
+	BatchLines int // maximum lines per request
+	BatchBytes int // maximum bytes per request; a single line may exceed it
+	LineBytes  int // longer lines are refused locally
 
+	// Linger is how long an incomplete batch waits over HTTP, from its first line.
+	// The default is DefaultLinger from the start of the previous request, so a
+	// line after a pause goes at once.
+	Linger time.Duration
 	// Timeout ends Run when the relay has accepted nothing for this long; 0 means
 	// never.
 	Timeout time.Duration
@@ -95,9 +98,6 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.BatchLines, DefaultBatchLines)
 	setDefault(&o.BatchBytes, DefaultBatchBytes)
 	setDefault(&o.LineBytes, DefaultLineBytes)
-	if o.Linger <= 0 {
-		o.Linger = DefaultLinger
-	}
 	if o.Patience == nil {
 		o.Patience = new(Patience)
 	}
@@ -111,6 +111,22 @@ func (o Options) withDefaults() Options {
 		o.Progress = func(int64) {}
 	}
 	return o
+}
+
+// limits returns the bounds of a batch.
+func (o Options) limits() limits {
+	l := limits{lines: o.BatchLines, bytes: o.BatchBytes, lineBytes: o.LineBytes, linger: o.Linger}
+	switch {
+	case o.Socket != nil:
+		// A ping costs little, so nothing is gained by waiting.
+		l.linger = 0
+		l.lines = min(l.lines, socketBatchLines)
+		l.bytes = min(l.bytes, socketBatchBytes)
+	case o.Linger <= 0:
+		l.linger = DefaultLinger
+		l.prompt = true
+	}
+	return l
 }
 
 func setDefault(v *int, to int) {
@@ -127,14 +143,7 @@ func setDefault(v *int, to int) {
 // Read, that goroutine lives until the Read returns: the caller closes r.
 func Run(ctx context.Context, relay *client.Relay, r io.Reader, o Options) (Stats, error) {
 	o = o.withDefaults()
-	l := limits{lines: o.BatchLines, bytes: o.BatchBytes, lineBytes: o.LineBytes, linger: o.Linger}
-	if o.Socket != nil {
-		// A ping costs little, so nothing is gained by waiting.
-		l.linger = 0
-		l.lines = min(l.lines, socketBatchLines)
-		l.bytes = min(l.bytes, socketBatchBytes)
-	}
-	f := newFeed(l)
+	f := newFeed(o.limits())
 	f.checkTimes = o.Warning != nil
 	if o.Socket != nil && o.Socket.JustInTime {
 		f.allow(minReadBytes)
