@@ -34,7 +34,7 @@ func TestEventsPassAPingThatWaits(t *testing.T) {
 				if got := w.Text(); got != want {
 					t.Errorf("got %q, want %q", got, want)
 				}
-				if commits := r.Journal.Stats().Batches; pings <= aepserver.MaxDeferredPongs && commits != 1 {
+				if commits, _ := r.Committed(); pings <= aepserver.MaxDeferredPongs && commits != 1 {
 					t.Errorf("%d commits", commits)
 				}
 			})
@@ -84,10 +84,10 @@ func TestWhatEndsTheWaitForACommit(t *testing.T) {
 				w := r.JoinAs("blue")
 				w.Say(aeptest.Routine(1))
 				r.Elapse(time.Millisecond)
-				before := r.Journal.Stats().Records
+				_, before := r.Committed()
 				act(r, w)
 				r.Elapse(0)
-				if after := r.Journal.Stats().Records; before != 0 || after == 0 {
+				if _, after := r.Committed(); before != 0 || after == 0 {
 					t.Errorf("%d events were stored before, and %d after", before, after)
 				}
 			})

@@ -110,6 +110,7 @@ type Journal struct {
 	cache     cache
 	trimCheck trimCheck
 	counts    readCounters
+	meter     busyMeter
 
 	mu      sync.Mutex
 	state   State

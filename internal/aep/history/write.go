@@ -108,6 +108,7 @@ func (w *writer) takeCommit() (c *commit, closed bool) {
 	c.firstBegan = cmp.Or(w.retriedSince, c.began)
 	w.retriedSince = time.Time{}
 	c.report.Fullness = size.fractionOf(largest)
+	w.meter.add(c.began.Sub(w.made), size.records)
 	w.commits = append(w.commits, c)
 	w.queue = w.queue[n:]
 	w.shared.Stop()

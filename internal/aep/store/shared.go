@@ -35,8 +35,8 @@ func (s *Store) ShareCommits(delay time.Duration) { s.sharesCommits = !IsLowLate
 // SharesCommits reports whether any event may wait.
 func (s *Store) SharesCommits() bool { return s.sharesCommits }
 
-// MayWait reports whether an event may wait for a shared commit (R1911). Call it once for each
-// event of a socket. Loop only.
+// MayWait reports whether an event may wait for a shared commit, should the relay be busy
+// (R1911). Call it once for each event of a socket. Loop only.
 func (s *Store) MayWait(w *Worker, p *AckPattern, ev *aep.Event) bool {
 	if !s.sharesCommits {
 		return false

@@ -25,7 +25,7 @@ func waitsForCommit(r *aeptest.Rig, event string) bool {
 }
 
 // Covers R1910.
-func TestQuietSocketsShareACommit(t *testing.T) {
+func TestQuietSocketsOfABusyRelayShareACommit(t *testing.T) {
 	aeptest.WithSharedCommits(t, func(t *testing.T, r *aeptest.Rig) {
 		first, second := r.JoinAs("blue"), r.JoinAs("red")
 		for round := range uint64(4) {
@@ -43,8 +43,8 @@ func TestQuietSocketsShareACommit(t *testing.T) {
 			}
 			r.Elapse(2 * history.SharedWait)
 		}
-		if stats := r.Journal.Stats(); stats.Batches != 4 || stats.Records != 8 {
-			t.Errorf("%d commits have %d events, want 4 and 8", stats.Batches, stats.Records)
+		if commits, events := r.Committed(); commits != 4 || events != 8 {
+			t.Errorf("%d commits have %d events, want 4 and 8", commits, events)
 		}
 	})
 }
@@ -57,8 +57,8 @@ func TestAStreamOfEventsSharesCommits(t *testing.T) {
 			w.Say(aeptest.Routine(seq))
 			r.Elapse(5 * time.Millisecond)
 		}
-		if stats := r.Journal.Stats(); stats.Batches != 20 || stats.Records != 100 {
-			t.Errorf("%d commits have %d events, want 20 and 100", stats.Batches, stats.Records)
+		if commits, events := r.Committed(); commits != 20 || events != 100 {
+			t.Errorf("%d commits have %d events, want 20 and 100", commits, events)
 		}
 	})
 }
@@ -68,6 +68,7 @@ func TestNothingWaitsWithoutADefaultDelay(t *testing.T) {
 	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, _ *historytest.Memory) {
 		r.Config.Delay = 2*history.SharedWait - time.Millisecond
 		r.Surface.ShareCommits()
+		r.Rush()
 		if waitsForCommit(r, aeptest.Routine(1)) {
 			t.Error("the event waits")
 		}
@@ -78,7 +79,7 @@ func TestNothingWaitsWithoutADefaultDelay(t *testing.T) {
 func TestAHeldFleetDoesNotWaitForACommit(t *testing.T) {
 	aeptest.WithSharedCommits(t, func(t *testing.T, r *aeptest.Rig) {
 		r.StartPost("red", aeptest.Routine(0))
-		r.Elapse(0)
+		r.Rush()
 		sockets := int64(r.Store.Window(true) * 3 / 2)
 		for i := range uint64(sockets) {
 			r.JoinAs("blue").Say(aeptest.Routine(i))
@@ -88,7 +89,7 @@ func TestAHeldFleetDoesNotWaitForACommit(t *testing.T) {
 		}
 		r.Elapse(0)
 		wantHeldForEvents(r, "blue")
-		if got := r.Journal.Stats().Records; got < sockets/2 {
+		if _, got := r.Committed(); got < sockets/2 {
 			t.Errorf("%d events are stored", got)
 		}
 	})

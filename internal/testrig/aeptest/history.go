@@ -2,12 +2,14 @@ package aeptest
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // storeRoomRetry is how often the store looks for room in a full window.
@@ -46,14 +48,41 @@ func WithEitherStore(t *testing.T, test func(*testing.T, *Rig)) {
 	})
 }
 
-// WithSharedCommits runs a test on a node with a history and a default delay of 250 ms.
-func WithSharedCommits(t *testing.T, test func(*testing.T, *Rig)) {
+// WithDefaultDelay runs a test on a quiet node with a history and a default delay of 250 ms.
+func WithDefaultDelay(t *testing.T, test func(*testing.T, *Rig)) {
 	t.Helper()
 	WithHistory(t, func(t *testing.T, r *Rig, _ *historytest.Memory) {
 		r.Config.Delay = 250 * time.Millisecond
 		r.Surface.ShareCommits()
 		test(t, r)
 	})
+}
+
+// WithSharedCommits is WithDefaultDelay on a node that is busy for the first second.
+func WithSharedCommits(t *testing.T, test func(*testing.T, *Rig)) {
+	t.Helper()
+	WithDefaultDelay(t, func(t *testing.T, r *Rig) {
+		r.Rush()
+		test(t, r)
+	})
+}
+
+// Rush stores so many events of the fleet red that routine events share commits for a second.
+func (r *Rig) Rush() {
+	events := make([]string, 2*history.QuietRate)
+	for i := range events {
+		events[i] = relaytest.Event{ID: fmt.Sprint("rush", i), Session: "rush", Seq: uint64(i)}.JSON()
+	}
+	r.AnswerToPost("red", events...)
+	r.Elapse(0)
+	r.afterRush = r.Journal.Stats()
+}
+
+// Committed returns how many commits and events the journal has stored since the last Rush, or
+// else since its start.
+func (r *Rig) Committed() (commits, events int64) {
+	stats := r.Journal.Stats()
+	return stats.Batches - r.afterRush.Batches, stats.Records - r.afterRush.Records
 }
 
 // Restart returns a new node in place of r.

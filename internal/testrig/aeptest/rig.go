@@ -43,6 +43,8 @@ type Rig struct {
 	Worker  *serve.Worker
 	Budget  *serve.Budget
 	wires   []*Wire
+
+	afterRush history.Stats // see Committed
 }
 
 // NewRig returns a rig whose connections together may hold budget bytes. Its
