@@ -137,12 +137,9 @@ func (d *upDir) config(noPush bool) (config.Config, error) {
 	if noPush {
 		push = "off"
 	}
-	variables := map[string]string{
-		"AEP_HOST": "127.0.0.1", "AEP_PORT": strconv.Itoa(d.state.Port), "SLUICE_ADMIN": "off",
-		"SLUICE_SURFACES": "aep", "SLUICE_ACCESS": filepath.Join(d.path, upAccessFile),
-		"SLUICE_HISTORY": "1GiB", "SLUICE_DATA": filepath.Join(d.path, upDataDir), "SLUICE_LOG_LEVEL": "warn",
-		"SLUICE_PUSH": push,
-	}
+	variables := config.Up(filepath.Join(d.path, upAccessFile), filepath.Join(d.path, upDataDir))
+	variables[config.EnvPort] = strconv.Itoa(d.state.Port)
+	variables["SLUICE_PUSH"] = push
 	lookup := func(name string) (string, bool) {
 		value, ok := variables[name]
 		return value, ok

@@ -79,3 +79,12 @@ func loadPreset(s *settings.Set) {
 		}
 	}
 }
+
+// Up returns the variables that "sluice up" gives its relay, except those that its
+// flags choose.
+func Up(accessFile, dataDir string) map[string]string {
+	return map[string]string{
+		"AEP_HOST": "127.0.0.1", "SLUICE_ADMIN": "off", "SLUICE_SURFACES": "aep", EnvAccess: accessFile,
+		"SLUICE_HISTORY": "1GiB", "SLUICE_DATA": dataDir, "SLUICE_LOG_LEVEL": "warn",
+	}
+}
