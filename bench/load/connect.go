@@ -99,7 +99,7 @@ func (c *Client) admit(classes []Class) error {
 	}
 	count := 0
 	for _, cl := range classes {
-		if cl.Count < 0 || (cl.Kind != WebSocket && cl.Kind != SSE) || len(cl.Request) == 0 {
+		if cl.Count < 0 || (cl.Kind != WebSocket && cl.Kind != SSE && cl.Kind != Raw) || len(cl.Request) == 0 {
 			return fmt.Errorf("load: class %q: bad count, kind or request", cl.Name)
 		}
 		count += cl.Count

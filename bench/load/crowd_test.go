@@ -66,6 +66,27 @@ func TestCrowdChecksAnEventStreamHoweverItIsRead(t *testing.T) {
 	}
 }
 
+func TestCrowdFindsEventsInARawStream(t *testing.T) {
+	var wire []byte
+	for _, n := range []int{10, 11, 12} {
+		wire = fmt.Appendf(wire, "MSG a 1\r\n%s\r\n", payload(int(Mark(n))))
+	}
+	for size := 1; size <= len(wire); size++ {
+		s := crowdScript()
+		w := Crowd{
+			script: &s, tally: NewTally(), client: new(Client),
+			seats: []seat{{count: 3, categories: 3, due: 4, kind: Raw}}, last: make([]int32, 3),
+		}
+		var cn consumer
+		for read := range slices.Chunk(wire, size) {
+			w.take(&cn, 0, read)
+		}
+		if got := w.tally; got.Deliveries != 3 || got.Repeated+got.Corrupt != 0 {
+			t.Fatalf("reads of %d: %+v", size, got)
+		}
+	}
+}
+
 func TestSteadyLeavesOutTheStartAndTheBacklog(t *testing.T) {
 	for at, want := range map[time.Duration]int64{0: 0, time.Millisecond: 3, 4*time.Millisecond - 1: 3, 4 * time.Millisecond: 0} {
 		s := crowdScript()

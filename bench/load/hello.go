@@ -13,7 +13,7 @@ const anyKind Kind = -1
 
 // advance processes the handshake bytes received so far.
 func (h *hello) advance(cn *consumer, cl *Class) error {
-	if cn.state == stateHead {
+	if cn.state == stateHead && cl.Kind != Raw {
 		i := bytes.Index(h.buf, []byte("\r\n\r\n"))
 		if i < 0 {
 			return nil

@@ -13,6 +13,9 @@ const (
 	// SSE consumers get an event stream as the body of an answer 2xx, chunked
 	// or until the connection ends (RFC 9112, section 7.1).
 	SSE
+	// Raw consumers speak a protocol without HTTP, such as that of NATS. Class.Request
+	// is its greeting, and an event counts as soon as its marker arrives.
+	Raw
 )
 
 // String returns the name of the transport.
@@ -22,6 +25,8 @@ func (k Kind) String() string {
 		return "WebSocket"
 	case SSE:
 		return "SSE"
+	case Raw:
+		return "raw"
 	}
 	return "unknown"
 }
@@ -117,6 +122,9 @@ func (p *parser) parse(k Kind, b []byte, s *shape, out *found) error {
 		return p.webSocket(b, s, out)
 	case SSE:
 		return p.sse(b, s, out)
+	case Raw:
+		p.scan.feedPacked(b, out)
+		return nil
 	}
 	return errUnknownFrame
 }

@@ -50,6 +50,9 @@ type Script struct {
 	// Gather lets a crowd that cannot keep up write several events of a source at once. It
 	// would otherwise spend its turns on writes, and read ever later.
 	Gather bool
+	// Prompt makes the crowd wait in epoll instead of polling once a millisecond. It can then
+	// time latencies below that, but the server pays for waking it.
+	Prompt bool
 
 	// Last, if not nil, gets the latency of each event's last delivery. It is as
 	// long as Events.
@@ -231,9 +234,12 @@ func (w *Crowd) takeHellos() {
 // turn reads each ready socket once, and publishes in between.
 func (w *Crowd) turn() error {
 	c, began := w.client, now()
-	events, err := wait(c.epoll, c.events, 0)
+	events, err := wait(c.epoll, c.events, w.patience())
 	if err != nil {
 		return err
+	}
+	if w.script.Prompt {
+		began = now()
 	}
 	pending := append(c.again, events...)
 	c.again, c.spare = c.spare[:0], pending
@@ -249,10 +255,22 @@ func (w *Crowd) turn() error {
 	for range pending {
 		w.tally.Lag.record(took)
 	}
-	if rest := int64(turnEvery) - took; rest > 0 && len(c.again) == 0 {
+	if rest := int64(turnEvery) - took; rest > 0 && len(c.again) == 0 && !w.script.Prompt {
 		ts := unix.NsecToTimespec(rest)
 		// Unknown to the scheduler, which would wake another thread each time.
 		_, _, _ = unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&ts)), 0, 0)
 	}
 	return nil
+}
+
+// patience returns how long a turn may wait for a ready socket.
+func (w *Crowd) patience() time.Duration {
+	switch {
+	case !w.script.Prompt || len(w.client.again)+len(w.gathered) > 0:
+		return 0
+	case w.next == len(w.script.Events):
+		return maxWait
+	}
+	due := w.base + int64(float64(w.next)*w.interval)
+	return min(maxWait, time.Duration(due-now()))
 }
