@@ -28,6 +28,10 @@ bench-distance: build peers ## measure slow disks, a distant NATS and far links 
 bench-age: build nats-peer ## measure a full history beside an empty one, a cold file and an idle relay (4 minutes)
 	bin/sluicebench age $(COMMON) --rounds $(ROUNDS)
 
+.PHONY: bench-users
+bench-users: build peers ## measure a quiet relay and large events, with the settings of init and up (3 minutes)
+	bin/sluicebench users $(COMMON) --rounds $(ROUNDS)
+
 .PHONY: bench-short-return
 bench-short-return: build peers
 	$(RETURN) --rounds 1 --consumers 4000 --away 5s --spread 2s --limit 20s --only sluice --only nats --only centrifugo
@@ -65,7 +69,7 @@ SMALL_BENCHES := $(addprefix bench-,neighbours serial board chat otlp cursors lo
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
 bench-all: ## run every benchmark but bench-guest (more than an hour)
-	$(MAKE) -j1 -k bench-latency bench-distance bench-age bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
+	$(MAKE) -j1 -k bench-latency bench-distance bench-age bench-users bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
 		bench-grants bench-aepws bench-ahead bench-firehose bench-sync
 
 .PHONY: bench-suite
@@ -165,6 +169,7 @@ bench-quick: build rivals ## check that the benchmark suite runs; ignore its fig
 	bin/sluicebench latency --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench distance --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench age --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+	bin/sluicebench users --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench fleet --quick --only '*' --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench return --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'

@@ -92,7 +92,7 @@ func Bun(script string) Program {
 	return peer("node_modules/.bin/bun", "run", script, func(*Server) []string { return []string{"DO_NOT_TRACK=1"} })
 }
 
-// NATS serves WebSockets, with a configuration of bench/rivals/peers.
+// NATS runs with a configuration of bench/rivals/peers.
 func NATS(config string) Program { return peer("nats-server", "--config", config, nil) }
 
 // Centrifugo runs with a configuration of bench/rivals/peers.

@@ -81,6 +81,8 @@ func TestCommandLine(t *testing.T) {
 	f("age --size 1KiB", exitUsage, "", "at least 1MiB")
 	f("age --window 0s", exitUsage, "", "at least 100ms")
 
+	f("users --only redis", exitUsage, "", `no row or server is called "redis"`)
+
 	f("firehose --help", exitOK, "--quick", "")
 	f("firehose x", exitUsage, "", "takes no argument")
 	f("firehose --relay /nonexistent --out "+t.TempDir(), exitFailed, "", "no such file")

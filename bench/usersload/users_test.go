@@ -1,0 +1,38 @@
+package usersload
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/sluice-relay/sluice/bench/results"
+	"github.com/sluice-relay/sluice/bench/runner"
+)
+
+// The test binary cannot stand in for the relay, because it has no init.
+func TestEachRowIsMeasured(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the program")
+	}
+	u := Quick
+	u.Relay, u.Only = filepath.Join(t.TempDir(), "sluice"), []string{relayName, noDelayName}
+	if out, err := exec.Command("go", "build", "-pgo=off", "-ldflags=-s", "-o", u.Relay, "../../cmd/sluice").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	b, err := u.Benchmark()
+	if err != nil {
+		t.Fatal(err)
+	}
+	run, err := runner.Run(t.Context(), b, runner.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, g := range b.Goals {
+		if run.Benchmarks[0].Series(g.Of, g.Measure).Median() <= 0 {
+			t.Errorf("%q lacks a figure in\n%s", g.Title, run.Markdown())
+		}
+	}
+	if run.Benchmarks[0].Series(results.Key{Load: "quiet", Server: noDelayName}, results.P50).Median() <= 0 {
+		t.Errorf("the relay without a delay lacks a figure in\n%s", run.Markdown())
+	}
+}
