@@ -38,6 +38,11 @@ type reactor struct {
 const (
 	// closeStride is how many connections are closed between clock checks.
 	closeStride = 8
+	// A turn serves leastWritable sockets that have become writable, unless it is then late by
+	// writableOverrun: one socket may take megabytes. Stopping at the deadline itself made a
+	// large event end about a tenth later, for the sake of a few milliseconds.
+	leastWritable   = 8
+	writableOverrun = loop.PassBudget
 	// keptList is the largest capacity that an emptied list keeps for reuse. A larger
 	// one is freed, so that one burst does not hold memory for good.
 	keptList = 1024
@@ -90,8 +95,9 @@ func (r *reactor) noteWritable(c *conn) {
 // pending closes.
 func (r *reactor) Drain(deadline time.Time) (more bool) {
 	r.closeSoon()
-	for r.nextWritable() {
-		if !r.loop.Now().Before(deadline) { // after each, since one may write megabytes
+	for n := 1; r.nextWritable(); n++ {
+		late := r.loop.Now().Sub(deadline)
+		if late >= 0 && n >= leastWritable || late >= writableOverrun {
 			return true // r.writable may hold more, whose wake-up this turn has used
 		}
 	}

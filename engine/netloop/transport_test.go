@@ -151,7 +151,7 @@ func TestWantWritableOnce(t *testing.T) {
 	}
 }
 
-// A handler may write megabytes when its socket is writable, so a turn whose time is up
+// A handler may write megabytes when its socket is writable, so a turn that is very late
 // serves only one such socket. Those that become writable meanwhile are not forgotten.
 func TestWritableSocketsTakeTurns(t *testing.T) {
 	const n = 20
@@ -159,7 +159,7 @@ func TestWritableSocketsTakeTurns(t *testing.T) {
 	turns := make(chan int64, n)
 	s := serve(t, Config{Loops: 1}, with(peers, func(p *peer) {
 		p.writable = func(p *peer) {
-			for end := p.l.Now().Add(loop.PassBudget); p.l.Now().Before(end); {
+			for end := p.l.Now().Add(loop.PassBudget + writableOverrun); p.l.Now().Before(end); {
 				runtime.Gosched()
 			}
 			turns <- p.l.Turns()
