@@ -39,7 +39,7 @@ socket. Latency counts from the scheduled send time.
 - **quiet**, with the settings of init: 100 events a second of about 600 bytes go to 10 subscribers.
 - **deltas**, with the settings of init: 100 sessions each send 100 small events a second to two subscribers.
 - **large-50kb** and **large-1mb**, with the settings of up: ten sessions send such deltas. Another
-  sends 50 KB each second, or 1 MB every 3 s, to %d other subscribers. The percentiles are those
+  sends 50 KB each second, or 1 MB every 4 s, to %d other subscribers. The percentiles are those
   of the deltas, and the last delivery is the median of the large events.`
 
 // row is one line of the summary.
@@ -87,8 +87,8 @@ func (u Users) rows() []row {
 	busy := u.steadyRow("deltas", deltas(100), u.servers(initRelay))
 	busy.aim("median", results.P50, float64(50*time.Millisecond))
 
-	// On two cores, no server carries 1 MB to 1,000 subscribers every second.
-	return []row{quiet, busy, u.largeRow("large-50kb", 50_000, time.Second), u.largeRow("large-1mb", 1_000_000, 3*time.Second)}
+	// On two cores, no server carries 1 MB to 1,000 subscribers in much less than 3 s.
+	return []row{quiet, busy, u.largeRow("large-50kb", 50_000, time.Second), u.largeRow("large-1mb", 1_000_000, 4*time.Second)}
 }
 
 func deltas(sessions int) traffic {
@@ -101,7 +101,7 @@ func (u Users) steadyRow(name string, tr traffic, servers []server.Spec) row {
 }
 
 func (u Users) largeRow(name string, textBytes int, every time.Duration) row {
-	every = min(every, u.step)
+	every = min(every, 2*u.step)
 	large := traffic{name: "large", sessions: 1, subscribers: u.audience, rate: 1 / every.Seconds(), textBytes: textBytes}
 	play := func(ctx context.Context, t *runner.Trial) error {
 		return measureLarge(ctx, t, name, deltas(10), large, time.Duration(u.large)*every)
