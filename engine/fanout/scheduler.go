@@ -77,7 +77,7 @@ func (sc *scheduler) init(lp *loop.Loop, log *stream.Log, limits Limits) {
 // an urgent entry joins non-urgent ones, all of them are sent at once, which keeps their order.
 func (sc *scheduler) schedule(p *unsentBatch, r *Record, sub *Sub, step *step, members int) {
 	e := r.entry
-	exempt := sc.exempt(p, r, sub)
+	exempt := sc.exempt(p, r, sub, step)
 	full := p.backlog() >= sc.limits.BatchBytes
 	switch {
 	case full && sc.mayOverflow(sub, step):

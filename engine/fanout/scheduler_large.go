@@ -17,6 +17,10 @@ const (
 	largeShare = 2
 	// passingTime is how much of a turn that leaves to the small ones.
 	passingTime = loop.PassBudget / (1 + largeShare)
+	// passingTurns is how many such shares in a row the small ones may use up, which is enough
+	// for about 5,000 writes. Beyond that the loop is saturated, and batches keep their order
+	// until it has caught up. Passing would only lengthen the wait of the fuller batches.
+	passingTurns = 128
 )
 
 // setLargeAside moves the large batches at the front of each due list to the list of those that
@@ -47,38 +51,60 @@ func (sc *scheduler) nextPassing(matched logOffset) *unsentBatch {
 	return nil
 }
 
-// letSmallPass writes small batches for at most passingTime. It returns the deadline for the
-// large ones, which get their share even if other work has used up the turn.
-func (s *Set) letSmallPass(deadline time.Time) time.Time {
-	sc, matched := &s.scheduler, s.matcher.offset()
+// shareTurn is called before a turn's first write of a large batch, p. It lets small batches
+// pass if they may, and returns the deadline for the large ones. Those get their share even if
+// other work has used up the turn, because the clock is checked after each of their writes.
+func (s *Set) shareTurn(p *unsentBatch, deadline time.Time) time.Time {
 	began := s.lp.Now()
-	until := began.Add(passingTime)
-	for p := sc.nextPassing(matched); p != nil && s.send(p, until); p = sc.nextPassing(matched) {
-		s.finish(p)
+	now := began
+	if p.aside && s.turn.passingTurns < passingTurns {
+		s.letSmallPass(began.Add(passingTime))
+		now = s.lp.Now()
 	}
-	now := s.lp.Now()
-	passed := min(now.Sub(began), loop.PassBudget) // the thread may have lost its core
-	if least := now.Add(largeShare * passed); deadline.Before(least) {
+	// The small ones check the clock less often, and may have overrun.
+	share := min(largeShare*max(now.Sub(began), passingTime), loop.PassBudget)
+	if least := now.Add(share); deadline.Before(least) {
 		return least
 	}
 	return deadline
 }
 
-// exemptEntries times LargeBytes is the allowance of exemptions: 4 MiB by default, which is
-// enough for the outputs of a few tools at once.
+// letSmallPass writes the batches that are not set aside, until the deadline.
+func (s *Set) letSmallPass(deadline time.Time) {
+	for {
+		p := s.scheduler.nextPassing(s.matcher.offset())
+		if p == nil {
+			s.turn.passingTurns = 0
+			return
+		}
+		if !s.send(p, deadline) {
+			s.turn.passingTurns++
+			return
+		}
+		s.finish(p)
+	}
+}
+
+// exemptEntries times LargeBytes is the allowance of exemptions: 4 MiB by default, which take
+// a few milliseconds to write.
 const exemptEntries = 256
 
 // exemptions lets a few large entries into batches without counting them as a backlog. The
 // allowance is the whole loop's, and is renewed only when all of them are written. So publishers
-// that send large entries without a pause use it up, and are then held back. Owned by the loop.
+// that send large entries without a pause use it up, and are then held back. The first entry
+// always fits.
+//
+// If its publisher can be held back, an entry is charged for each member, because a question for
+// those members waits for all that is admitted. Otherwise it is charged once, because a backlog
+// would stop the matching. Owned by the loop.
 type exemptions struct {
-	used   int        // bytes of the allowance; an entry counts once, however many groups get it
+	used   int        // bytes of the allowance
 	latest stream.Pos // the entry that was counted last
 	unsent int        // the sum of unsentBatch.exempt
 }
 
 // exempt reports whether r, which has just been added to p, is left out of its backlog.
-func (sc *scheduler) exempt(p *unsentBatch, r *Record, sub *Sub) bool {
+func (sc *scheduler) exempt(p *unsentBatch, r *Record, sub *Sub, step *step) bool {
 	x, size := &sc.exemptions, int(r.size)
 	if size < sc.limits.LargeBytes || sub.mirrors {
 		return false
@@ -92,6 +118,9 @@ func (sc *scheduler) exempt(p *unsentBatch, r *Record, sub *Sub) bool {
 		}
 		x.used += size
 		x.latest = pos
+	}
+	if step.noisy || step.publishersWait {
+		x.used += size * len(p.group.members)
 	}
 	x.unsent += size
 	p.exempt += size

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
@@ -45,8 +46,9 @@ func TestSmallBatchesPassLargeOnes(t *testing.T) {
 						turn budget=12
 						expect c101 [other 0:1]
 						expect c100 nothing`, b.events, b.size))
-					if _, behind := set.BehindFrom(); behind {
-						t.Error("the publishers wait")
+					backlog := publishersWait && name == "a few events"
+					if _, behind := set.BehindFrom(); behind != backlog {
+						t.Errorf("the publishers wait: %t", behind)
 					}
 					script(t, d, fmt.Sprintf("drain\nexpect c1..c100 [big 0:1]..[big 0:%d]", b.events))
 				})
@@ -69,8 +71,75 @@ func TestALargeBatchGetsTwoThirdsOfABusyLoop(t *testing.T) {
 	}
 }
 
-// R1804, R2711: a few large events hold back no publisher, but a stream of them does, even if
-// each is for another group.
+// FANOUT-10
+func TestASaturatedLoopKeepsTheOrderOfItsBatches(t *testing.T) {
+	d, set := largeAudience(t, false)
+	script(t, d, `socket c102..c1000
+		subscribe c102..c500 noack filter=session:other
+		subscribe c501..c1000 noack filter=session:big
+		drain`)
+	last := d.Engine().Conns[999].Socket
+	for seq := 1; seq <= 2; seq++ { // once it has caught up, small ones pass again
+		writes, written := set.Stats().Writes, last.Written
+		script(t, d, fmt.Sprintf("append big 0:%d size=5000\nappend other 0:%[1]d", seq))
+		for last.Written == written {
+			script(t, d, "turn budget=3")
+		}
+		if small := set.Stats().Writes - writes - 600; small < 128 || small > 128+3 {
+			t.Errorf("%d small writes have passed, want one in each of 128 turns", small)
+		}
+		script(t, d, "drain")
+	}
+}
+
+// FANOUT-2, FANOUT-10: a turn neither ends after one large write nor makes LookWrites of them.
+func TestALargeBatchGetsItsShareOfAUsedUpTurn(t *testing.T) {
+	for _, attrs := range []string{"", "sev=error awaited=yes"} {
+		d := simloop.NewDriver()
+		script(t, d, "socket c1..c100\nsubscribe c1..c100 noack\ndrain\nappend big 0:1 size=20000 "+attrs)
+		e := d.Engine()
+		e.Clock.SetLook(loop.PassBudget / 15)
+		e.Sets[0].Drain(e.Clock.Now())
+		if writes := e.Sets[0].Stats().Writes; writes < 8 || writes > 12 {
+			t.Errorf("%q: %d writes, want about 10", attrs, writes)
+		}
+	}
+}
+
+// R1003: pausing would not make the writes of a large event fewer.
+func TestNoPauseFollowsALargeEvent(t *testing.T) {
+	script(t, simloop.NewDriver(), `loops 2
+		limits look=1 large=200
+		socket c1..c40
+		socket c41 loop=1
+		subscribe c1..c40 filter=session:big noack
+		subscribe c41 filter=session:other noack
+		drain
+		append big 0:1 size=5000
+		turn budget=1 n=2
+		append big 0:2
+		turn budget=1 n=200
+		expect c1..c40 [big 0:1] [big 0:2]`)
+}
+
+// R2711: what is left of a batch of exempt entries is no backlog either.
+func TestARemainderStaysExempt(t *testing.T) {
+	d, set := largeAudience(t, false)
+	script(t, d, `append big 0:1 n=3 size=5000
+		turn budget=12
+		append big 0:4
+		append other 0:1
+		turn budget=12
+		append other 0:2
+		turn budget=12
+		expect c101 [other 0:1] [other 0:2]`)
+	if at, _, _ := set.Reached(); at != d.Engine().Log.Next() {
+		t.Errorf("the matching has stopped at %d", at)
+	}
+}
+
+// R1804, R2711: one large event holds back no publisher, but the next does until both
+// are written.
 func TestLargeEventsWithoutAPauseAreABacklog(t *testing.T) {
 	for _, noisy := range []bool{true, false} {
 		d, set := largeAudience(t, true)
@@ -89,12 +158,9 @@ func TestLargeEventsWithoutAPauseAreABacklog(t *testing.T) {
 			if waits() {
 				t.Errorf("noisy %t: publishers wait for one large event", noisy)
 			}
-			for i := range 5 {
-				script(t, d, fmt.Sprintf("append own%d 0:%d size=20000", i+1, round+1))
-			}
-			script(t, d, "turn budget=2")
+			script(t, d, fmt.Sprintf("append big 0:%d size=20000\nturn budget=2", round+10))
 			if !waits() {
-				t.Errorf("noisy %t: publishers do not wait for six large events", noisy)
+				t.Errorf("noisy %t: publishers do not wait for the second large event", noisy)
 			}
 			script(t, d, "drain")
 		}

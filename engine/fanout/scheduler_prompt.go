@@ -37,7 +37,7 @@ type promptBudget struct {
 	at   time.Time // of rate
 }
 
-// spend counts the writes of a batch, or their equivalent, in the current step of matching.
+// spend counts writes in the current step of matching.
 func (b *promptBudget) spend(writes int, step *step) {
 	b.decay(step.began)
 	b.rate += float64(writes*step.loops) / promptWindow.Seconds()

@@ -27,9 +27,10 @@ const minMatch = loop.PassBudget / 2
 
 // turnState is what one turn of the loop remembers for the next.
 type turnState struct {
-	pass       pass
-	fullTurns  int // consecutive turns that ended with batches still due
-	lateRounds int // consecutive rounds of low-priority work that the deadline interrupted
+	pass         pass
+	fullTurns    int // consecutive turns that ended with batches still due
+	passingTurns int // consecutive turns in which not all small batches could pass a large one
+	lateRounds   int // consecutive rounds of low-priority work that the deadline interrupted
 }
 
 // Drain implements loop.Drainer. It is one turn of the loop: it matches new entries, writes
@@ -183,15 +184,15 @@ func (s *Set) afterMatching() {
 // sendDue writes the batches that are due, by rank, or by age if oldest is true. Before the
 // first large one, it lets small ones pass. It returns false if the deadline came first.
 func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
-	passed := false
+	shared := false
 	for {
 		p := s.scheduler.nextDue(oldest, s.matcher.offset())
 		if p == nil {
 			break
 		}
-		if p.aside && !passed {
-			deadline = s.letSmallPass(deadline)
-			passed = true
+		if !shared && s.scheduler.isLarge(p) {
+			deadline = s.shareTurn(p, deadline)
+			shared = true
 			continue
 		}
 		if !s.send(p, deadline) {
@@ -203,6 +204,7 @@ func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
 		s.finish(p)
 		s.countInPass(eager)
 	}
+	s.turn.passingTurns = 0
 	if s.turn.pass.left > 0 { // the pass's other batches have passed a large one, or were dropped
 		s.turn.pass.left = 0
 		s.endPass()

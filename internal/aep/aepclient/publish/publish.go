@@ -18,7 +18,7 @@ const (
 	DefaultBatchBytes = 4 << 20
 	// DefaultLineBytes is the contract's default of AEP_MAX_BODY.
 	DefaultLineBytes = 16 << 20
-	// DefaultLinger is the maximum wait before an incomplete batch is sent.
+	// DefaultLinger is how long after the start of a request the next, incomplete batch is sent.
 	DefaultLinger = 200 * time.Millisecond
 )
 
