@@ -39,7 +39,7 @@ socket. Latency counts from the scheduled send time.
 - **quiet**, with the settings of init: 100 events a second of about 600 bytes go to 10 subscribers.
 - **deltas**, with the settings of init: 100 sessions each send 100 small events a second to two subscribers.
 - **large-50kb** and **large-1mb**, with the settings of up: ten sessions send such deltas. Another
-  sends 50 KB each second, or 1 MB every 4 s, to %d other subscribers. The percentiles are those
+  sends 50 KB each second, or 1 MB every 4 s, to %d other subscribers, so that they do not overlap. The percentiles are those
   of the deltas, and the last delivery is the median of the large events.`
 
 // row is one line of the summary.
@@ -87,7 +87,7 @@ func (u Users) rows() []row {
 	busy := u.steadyRow("deltas", deltas(100), u.servers(initRelay))
 	busy.aim("median", results.P50, float64(50*time.Millisecond))
 
-	// On two cores, no server carries 1 MB to 1,000 subscribers in much less than 3 s.
+	// On two cores, a server takes 2 to 3 s to carry 1 MB to 1,000 subscribers.
 	return []row{quiet, busy, u.largeRow("large-50kb", 50_000, time.Second), u.largeRow("large-1mb", 1_000_000, 4*time.Second)}
 }
 

@@ -183,9 +183,9 @@
 //     to read: near, unknown or far.
 //   - FANOUT-10: while a large batch is first in line, other groups' batches get up to a third
 //     of each turn, and the large ones the rest. An awaited batch is not passed, nor is any
-//     while small batches alone saturate the loop. Large entries count as a backlog only beyond
-//     an allowance for the whole loop, and a batch is built in pieces, none of which copies more
-//     than twice BatchBytes and one entry.
+//     once small batches have outrun their share for passingTurns. Large entries count as a
+//     backlog only beyond an allowance for the whole loop, and a batch is built in pieces, none
+//     of which copies more than twice BatchBytes and one entry.
 //
 // Some consequences are easy to miss:
 //

@@ -36,7 +36,7 @@ type unsentBatch struct {
 	aside    bool // it is in scheduler.aside instead of scheduler.due
 	full     bool // counted in scheduler.full
 	holdsAll bool // counted in overflow.batches: all publishers wait until it is written
-	inPieces bool // it may have grown far beyond BatchBytes; see splitPiece
+	inPieces bool // it has a large entry or has overflowed; see splitPiece
 	links    [3]link
 
 	first      stream.Pos // of its first record

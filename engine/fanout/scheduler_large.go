@@ -18,8 +18,8 @@ const (
 	// passingTime is how much of a turn that leaves to the small ones.
 	passingTime = loop.PassBudget / (1 + largeShare)
 	// passingTurns is how many such shares in a row the small ones may use up, which is enough
-	// for about 5,000 writes. Beyond that the loop is saturated, and batches keep their order
-	// until it has caught up. Passing would only lengthen the wait of the fuller batches.
+	// for about 5,000 writes. Beyond that, batches keep their order until no small one is due.
+	// On a saturated loop, passing would only lengthen the wait of the fuller batches.
 	passingTurns = 128
 )
 
@@ -57,7 +57,7 @@ func (sc *scheduler) nextPassing(matched logOffset) *unsentBatch {
 func (s *Set) shareTurn(p *unsentBatch, deadline time.Time) time.Time {
 	began := s.lp.Now()
 	now := began
-	if p.aside && s.turn.passingTurns < passingTurns {
+	if p.aside {
 		s.letSmallPass(began.Add(passingTime))
 		now = s.lp.Now()
 	}
@@ -77,6 +77,9 @@ func (s *Set) letSmallPass(deadline time.Time) {
 			s.turn.passingTurns = 0
 			return
 		}
+		if s.turn.passingTurns >= passingTurns {
+			return
+		}
 		if !s.send(p, deadline) {
 			s.turn.passingTurns++
 			return
@@ -85,8 +88,7 @@ func (s *Set) letSmallPass(deadline time.Time) {
 	}
 }
 
-// exemptEntries times LargeBytes is the allowance of exemptions: 4 MiB by default, which take
-// a few milliseconds to write.
+// exemptEntries times LargeBytes is the allowance of exemptions: 4 MiB by default.
 const exemptEntries = 256
 
 // exemptions lets a few large entries into batches without counting them as a backlog. The
@@ -109,6 +111,11 @@ func (sc *scheduler) exempt(p *unsentBatch, r *Record, sub *Sub, step *step) boo
 	if size < sc.limits.LargeBytes || sub.mirrors {
 		return false
 	}
+	p.inPieces = true
+	holdsBack := p.backlog() >= sc.limits.BatchBytes || step.noisy && sc.noisyIsDue(p, r.entry, sub)
+	if !holdsBack {
+		return false // the allowance is kept for an entry that needs it
+	}
 	if x.unsent == 0 {
 		x.used = 0
 	}
@@ -124,7 +131,6 @@ func (sc *scheduler) exempt(p *unsentBatch, r *Record, sub *Sub, step *step) boo
 	}
 	x.unsent += size
 	p.exempt += size
-	p.inPieces = true
 	return true
 }
 

@@ -167,6 +167,22 @@ func TestLargeEventsWithoutAPauseAreABacklog(t *testing.T) {
 	}
 }
 
+// R2712
+func TestAnEventThatFillsNoBatchLeavesTheAllowance(t *testing.T) {
+	d, set := largeAudience(t, false)
+	set.PublishersWait = true
+	script(t, d, `socket c102..c200
+		subscribe c102..c200 delay=250 noack filter=session:held
+		drain
+		append held 0:1 size=900
+		drain
+		append big 0:1 size=20000
+		turn budget=6`)
+	if _, behind := set.BehindFrom(); behind {
+		t.Error("the publishers wait for one large event")
+	}
+}
+
 // FANOUT-3: the groups of stalled members share a large frame, whatever follows it.
 func TestLargeEventsAreNotCopiedForEachGroup(t *testing.T) {
 	for _, events := range []string{

@@ -200,7 +200,7 @@ func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
 			s.reportBehind()
 			return false
 		}
-		eager := !p.group.delays && p.exempt == 0 // a pause would not make a large entry cheaper
+		eager := !p.group.delays && !p.inPieces // a pause would save no write of a piece
 		s.finish(p)
 		s.countInPass(eager)
 	}
