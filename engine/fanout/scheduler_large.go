@@ -112,8 +112,8 @@ func (sc *scheduler) exempt(p *unsentBatch, r *Record, sub *Sub, step *step) boo
 		return false
 	}
 	p.inPieces = true
-	holdsBack := p.backlog() >= sc.limits.BatchBytes || step.noisy && sc.noisyIsDue(p, r.entry, sub)
-	if !holdsBack {
+	holdsNoisy := step.noisy && sc.noisyIsDue(p, r.entry, sub)
+	if p.backlog() < sc.limits.BatchBytes && !holdsNoisy {
 		return false // the allowance is kept for an entry that needs it
 	}
 	if x.unsent == 0 {

@@ -97,7 +97,8 @@ func (r *reactor) Drain(deadline time.Time) (more bool) {
 	r.closeSoon()
 	for n := 1; r.nextWritable(); n++ {
 		late := r.loop.Now().Sub(deadline)
-		if late >= 0 && n >= leastWritable || late >= writableOverrun {
+		enough := late >= 0 && n >= leastWritable
+		if enough || late >= writableOverrun {
 			return true // r.writable may hold more, whose wake-up this turn has used
 		}
 	}
