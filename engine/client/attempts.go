@@ -27,6 +27,7 @@ type statusError struct {
 	status       int
 	code, detail string
 	target       string // of a redirect, without the query
+	mediaType    string
 	fromRelay    bool
 }
 
@@ -35,6 +36,7 @@ func statusErrorOf(response *http.Response) error {
 	defer func() { _ = response.Body.Close() }()
 	body, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10)) // the status stands without it
 	e := &statusError{status: response.StatusCode}
+	e.mediaType, _, _ = strings.Cut(response.Header.Get("Content-Type"), ";")
 	e.target, _, _ = strings.Cut(response.Header.Get("Location"), "?")
 	if v := parseObject(body); v != nil {
 		e.code = v.text("error")

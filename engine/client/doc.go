@@ -4,7 +4,8 @@
 // [Connect] returns a [Client]. A [Session] numbers its events, and the client
 // keeps each one until the relay has confirmed it. It reconnects, resends and
 // renews tokens by itself. [Client.Follow] resumes from its cursor, drops
-// repeats and reports gaps. [Session.Release] lets another worker take a session over.
+// repeats and reports gaps. [Client.Watch] keeps a table of the sessions up to date.
+// [Session.Release] lets another worker take a session over.
 // [Session.Reply] streams text, and [Replies] puts it together again.
 //
 // Nothing is redacted. An event with data has the capture level "full" unless

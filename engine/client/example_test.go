@@ -49,6 +49,26 @@ func ExampleClient_Follow() {
 	}
 }
 
+// The first update has all rows, and each later one follows a change.
+func ExampleClient_Watch() {
+	ctx := context.Background()
+	sluice, err := client.Connect(client.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer sluice.Close(ctx)
+	waiting := map[string]any{"state": "waiting"}
+	for update, err := range sluice.Watch(ctx, client.WatchOptions{Filter: waiting}) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(len(update.Rows), "sessions wait for an answer")
+		for key := range update.Rows {
+			fmt.Println(" ", key.Session)
+		}
+	}
+}
+
 func ExampleSession_Ask() {
 	ctx := context.Background()
 	sluice, err := client.Connect(client.Options{Agent: "deployer"})

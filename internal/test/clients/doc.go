@@ -14,7 +14,7 @@
 //
 // The operations are those of the API, with its arguments as members and times in
 // milliseconds: connect, session, emit, send, release, flush, close, ask, reply, command,
-// sessions and follow. There are these additions:
+// sessions, follow and watch. There are these additions:
 //
 //   - connect: token_from names a file for a token function to read. commands lists
 //     the types that get the driver's handler. async_problems makes onProblem
@@ -26,7 +26,8 @@
 //   - reply returns an id, by which write, end and pipe name the writer. write and pipe
 //     take pieces. With fail, pipe's source fails after them. With aborted, end aborts.
 //   - replies adds items to a new Replies, and returns all that it has returned.
-//   - next takes count items from the iterator that follow has made.
+//   - next takes count items from the iterator that follow or watch has made. An update
+//     has its rows as a list in any order, copied when it was yielded.
 //   - memory collects garbage, and returns the live bytes, or in Python the live blocks.
 //   - abort cancels the ask whose n is target.
 //

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -48,9 +49,9 @@ type request struct {
 }
 
 type driver struct {
-	// The suite awaits the replies to connect and follow before it uses these.
+	// The suite awaits the replies to connect, follow and watch before it uses these.
 	client *client.Client
-	next   func() (client.Item, error, bool)
+	next   func() (object, error, bool)
 	leave  func()
 
 	cancels sync.Map // of requests in progress, by their number
@@ -139,6 +140,9 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 		return d.command(ctx, r)
 	case "follow":
 		d.follow(r)
+		return nil, nil
+	case "watch":
+		d.watch(r)
 		return nil, nil
 	case "reply":
 		w, err := d.session(r).Reply(client.ReplyOptions{ID: r.ID, Join: optional(r.Join), Attributes: r.Attributes})
@@ -285,25 +289,45 @@ func (d *driver) command(ctx context.Context, r request) (any, error) {
 }
 
 func (d *driver) follow(r request) {
-	d.leave()
 	o := client.FollowOptions{Filter: r.Filter, Cursor: r.Cursor, ShowFleet: r.ShowFleet, Compress: r.Compress, Delay: optional(r.Delay)}
+	d.next = pull(d.client.Follow(d.newLoop(), o), func(item client.Item) object {
+		if item.Event == nil {
+			return object{"gap": item.Gap, "cursor": item.Cursor}
+		}
+		return object{"event": item.Event.Raw, "fleet": item.Fleet, "cursor": item.Cursor}
+	})
+}
+
+func (d *driver) watch(r request) {
+	d.next = pull(d.client.Watch(d.newLoop(), client.WatchOptions{Filter: r.Filter}), func(u client.Update) object {
+		return object{"rows": slices.Collect(maps.Values(u.Rows)), "changed": u.Changed, "removed": u.Removed, "outdated": u.Outdated}
+	})
+}
+
+// newLoop ends the last iterator, and returns the context of the next.
+func (d *driver) newLoop() context.Context {
+	d.leave()
 	ctx, cancel := context.WithCancel(context.Background())
-	d.next, _ = iter.Pull2(d.client.Follow(ctx, o)) // stopping it would race with a waiting next
 	d.leave = cancel
+	return ctx
+}
+
+func pull[T any](all iter.Seq2[T, error], convert func(T) object) func() (object, error, bool) {
+	next, _ := iter.Pull2(all) // stopping it would race with a waiting next
+	return func() (object, error, bool) {
+		v, err, more := next()
+		return convert(v), err, more
+	}
 }
 
 func (d *driver) take(count int) (any, error) {
 	items := []object{}
 	for next := d.next; len(items) < count; {
 		item, err, more := next()
-		switch {
-		case err != nil, !more:
+		if err != nil || !more {
 			return items, err
-		case item.Event != nil:
-			items = append(items, object{"event": item.Event.Raw, "fleet": item.Fleet, "cursor": item.Cursor})
-		default:
-			items = append(items, object{"gap": item.Gap, "cursor": item.Cursor})
 		}
+		items = append(items, item)
 	}
 	return items, nil
 }
