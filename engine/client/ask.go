@@ -188,7 +188,7 @@ func (q *question) publish(ctx context.Context) error {
 	s, c := q.session, q.session.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.roomLocked(ctx, len(q.text)+positionBytes); err != nil {
+	if err := c.roomLocked(ctx, len(q.text)+positionBytes, !c.options.FailWhenFull); err != nil {
 		return err
 	}
 	switch {

@@ -37,6 +37,10 @@ type Options struct {
 	OnProblem func(error)
 	// MaxPending bounds the bytes of unconfirmed events. The default is 8 MiB.
 	MaxPending int
+	// FailWhenFull makes a call fail at once with [KindFull] if the queue has no room.
+	// By default each call waits for up to Timeout, so an outage slows the program down.
+	// [ReplyWriter.Pipe] waits in either case.
+	FailWhenFull bool
 	// Timeout is how long a call waits for a relay that makes no progress: that confirms
 	// no event, and receives or sends no more of a long one. The default is 30 s.
 	Timeout time.Duration

@@ -70,7 +70,7 @@ func (c *Client) Send(ctx context.Context, event any) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.roomLocked(ctx, len(text)); err != nil {
+	if err := c.roomLocked(ctx, len(text), !c.options.FailWhenFull); err != nil {
 		return err
 	}
 	c.sendTextLocked(e.Session)
@@ -166,8 +166,8 @@ func (c *Client) refuseLocked(p pending, code, why string) error {
 // endLocked returns how many entries have ever been queued.
 func (c *Client) endLocked() int64 { return c.settled + int64(len(c.events)) }
 
-// roomLocked waits until the queue has room for a caller's event.
-func (c *Client) roomLocked(ctx context.Context, size int) error {
+// roomLocked returns nil once the queue has room for a caller's event.
+func (c *Client) roomLocked(ctx context.Context, size int, mayWait bool) error {
 	if limit := min(maxEventBytes, c.options.MaxPending); size > limit {
 		return usage("the event has %d bytes, and the limit is %d", size, limit)
 	}
@@ -179,11 +179,23 @@ func (c *Client) roomLocked(ctx context.Context, size int) error {
 			return c.final
 		case c.bytes == 0, c.bytes+cost(size) <= c.options.MaxPending:
 			return nil
+		case !mayWait:
+			return c.fullLocked()
 		}
 		if err := c.progressLocked(ctx, KindFull); err != nil {
 			return err
 		}
 	}
+}
+
+// fullLocked returns the error of a call that does not wait for room.
+func (c *Client) fullLocked() error {
+	c.awaitLocked()
+	full := fmt.Sprintf("%d unconfirmed events fill MaxPending", len(c.events)-c.releases)
+	if c.outage == nil {
+		return failure(KindFull, "", "%s: call Flush between bursts", full)
+	}
+	return failure(KindFull, "", "%s: no progress with the relay at %s: %v", full, c.relay.route(), c.outage)
 }
 
 // progressLocked releases the mutex until an event has left the queue. After the

@@ -156,7 +156,7 @@ func (s *Session) Emit(ctx context.Context, typ string, data any, attributes ...
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.roomLocked(ctx, len(p.text)+positionBytes); err != nil {
+	if err := c.roomLocked(ctx, len(p.text)+positionBytes, !c.options.FailWhenFull); err != nil {
 		return "", err
 	}
 	if !s.foreign {

@@ -97,13 +97,17 @@ func (w *ReplyWriter) ID() string { return w.id }
 // [Session.Emit], and has taken nothing if it fails. After an abort it fails with
 // [KindCancelled].
 func (w *ReplyWriter) Write(ctx context.Context, text string) error {
+	return w.write(ctx, text, !w.session.client.options.FailWhenFull)
+}
+
+func (w *ReplyWriter) write(ctx context.Context, text string, mayWait bool) error {
 	c := w.session.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if w.ended != nil || text == "" {
 		return w.ended
 	}
-	err := c.roomLocked(ctx, min(len(w.waiting)+len(text), maxEventBytes, c.options.MaxPending))
+	err := c.roomLocked(ctx, min(len(w.waiting)+len(text), maxEventBytes, c.options.MaxPending), mayWait)
 	if err := cmp.Or(w.ended, err); err != nil { // it may have ended meanwhile
 		return err
 	}
@@ -114,13 +118,18 @@ func (w *ReplyWriter) Write(ctx context.Context, text string) error {
 }
 
 // End publishes the whole text. It does nothing after End or an abort.
-func (w *ReplyWriter) End(ctx context.Context) error { return w.finish(ctx, false) }
+func (w *ReplyWriter) End(ctx context.Context) error {
+	return w.finish(ctx, false, !w.session.client.options.FailWhenFull)
+}
 
 // Abort is like End, but marks the text as aborted. It can be deferred.
-func (w *ReplyWriter) Abort(ctx context.Context) error { return w.finish(ctx, true) }
+func (w *ReplyWriter) Abort(ctx context.Context) error {
+	return w.finish(ctx, true, !w.session.client.options.FailWhenFull)
+}
 
 // Pipe writes all pieces and ends the reply. If the source or a write fails, or ctx has
-// ended, it aborts the reply and returns that error.
+// ended, it aborts the reply and returns that error. It waits for room even with
+// [Options.FailWhenFull].
 func (w *ReplyWriter) Pipe(ctx context.Context, pieces iter.Seq2[string, error]) error {
 	defer func() { _ = w.Abort(ctx) }() // the first error counts
 	for text, err := range pieces {
@@ -130,14 +139,14 @@ func (w *ReplyWriter) Pipe(ctx context.Context, pieces iter.Seq2[string, error])
 		if ctx.Err() != nil {
 			break
 		}
-		if err := w.Write(ctx, text); err != nil {
+		if err := w.write(ctx, text, true); err != nil {
 			return err
 		}
 	}
 	if ctx.Err() != nil {
 		return cancelled(ctx)
 	}
-	return w.End(ctx)
+	return w.finish(ctx, false, true)
 }
 
 func (w *ReplyWriter) appendLocked(text string) {
@@ -186,7 +195,7 @@ func (w *ReplyWriter) sendPiecesLocked() {
 	w.waiting = nil
 }
 
-func (w *ReplyWriter) finish(ctx context.Context, aborted bool) error {
+func (w *ReplyWriter) finish(ctx context.Context, aborted, mayWait bool) error {
 	c := w.session.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -196,7 +205,7 @@ func (w *ReplyWriter) finish(ctx context.Context, aborted bool) error {
 	// A text only moves into the queue, so a full one need not delay its end. But
 	// nothing else would bound the replies without any.
 	if w.pieces == 0 {
-		if err := c.roomLocked(ctx, 0); err != nil {
+		if err := c.roomLocked(ctx, 0, mayWait); err != nil {
 			w.closeLocked(errReplyAborted)
 			return err
 		}

@@ -94,6 +94,32 @@ func TestTheQueueIsBoundedWhileTheRelayIsAway(t *testing.T) {
 	})
 }
 
+// The timeout outlasts the test, so a call that waits fails it (R2754).
+func TestAFullQueueCanFailAtOnce(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		alice := team.join("alice", object{"max_pending": 10_000, "timeout": 3_600_000, "fail_when_full": true})
+		alice.openReply("s", "m", "begun")
+		text := strings.Repeat("x", 1000)
+		status := object{"session": "s", "type": "progress.status", "data": object{"message": text}, "count": 100}
+		queued := alice.begin("emit", status).fails("full").Done
+		large := object{"message": text + text}
+		alice.begin("send", object{"event": object{"id": "e", "type": "progress.status", "data": large}}).fails("full")
+		alice.begin("write", object{"id": "m", "pieces": []string{text + text}}).fails("full")
+
+		// A pipe still waits, and the end of a reply needs no room.
+		alice.openReply("t", "piped")
+		piping := alice.begin("pipe", object{"id": "piped", "pieces": []string{text + text}})
+		alice.do("end", object{"id": "m"})
+		wantNothing(piping)
+		team.start()
+		piping.result()
+		alice.do("flush", nil)
+		if events := team.stored("s"); len(events) != queued+2 {
+			t.Errorf("the relay has %d events after %d were queued", len(events), queued+2)
+		}
+	})
+}
+
 // R2754, R2760, R2762, R2763
 func TestEveryCallGivesUpOnAWrongAddress(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {

@@ -28,6 +28,7 @@ type request struct {
 	TokenFrom               string `json:"token_from"`
 	MaxPending              int    `json:"max_pending"`
 	ShowFleet               bool   `json:"show_fleet"`
+	FailWhenFull            bool   `json:"fail_when_full"`
 	Compress                bool
 	Epoch                   *int64
 	Source, As, Handle      string
@@ -176,7 +177,7 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 func (d *driver) connect(r request) (err error) {
 	o := client.Options{
 		URL: r.URL, Token: r.Token, Agent: r.Agent, MaxPending: r.MaxPending, Timeout: r.Timeout,
-		Heartbeat: r.Heartbeat * time.Millisecond,
+		Heartbeat: r.Heartbeat * time.Millisecond, FailWhenFull: r.FailWhenFull,
 		Commands:  map[string]func(context.Context, client.Command) error{},
 		OnProblem: func(err error) { d.print(object{"problem": describe(err)}) },
 	}
