@@ -103,7 +103,7 @@ func (r *relay) readPage(ctx context.Context, query url.Values, progress *downlo
 	}
 	defer func() { _ = response.Body.Close() }()
 	progress.bytes = 0
-	body := io.TeeReader(response.Body, progress)
+	body := io.TeeReader(transport.ShortReader(response.Body), progress)
 	var page sessionsPage
 	err = json.NewDecoder(io.LimitReader(body, maxMessageBytes)).Decode(&page)
 	if err != nil || page.Cursor == "" {

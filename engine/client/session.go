@@ -139,8 +139,8 @@ func (s *Session) Name() string { return s.name }
 // "capture" defaults to "full".
 //
 // If the queue is full, Emit waits until ctx ends, or fails with [KindFull] after
-// [Options.Timeout] without progress. The relay validates the event later, and
-// [Client.Flush] reports a refusal.
+// [Options.Timeout] without progress. With [Options.FailWhenFull] it fails at once. The
+// relay validates the event later, and [Client.Flush] reports a refusal.
 func (s *Session) Emit(ctx context.Context, typ string, data any, attributes ...Attributes) (id string, err error) {
 	if err := checkEventType(typ); err != nil {
 		return "", err

@@ -110,7 +110,7 @@ func (s *streams) stream(ctx context.Context) error {
 	}
 	defer func() { _ = response.Body.Close() }()
 	patience := patienceFor(response.Header.Get("Sluice-Heartbeat-Ms"), streamSilence)
-	body := transport.NewWatchdog(patience, func() { cancel(errSilent) }).Reader(response.Body)
+	body := transport.NewWatchdog(patience, func() { cancel(errSilent) }).Reader(transport.ShortReader(response.Body))
 	// A stream cannot ping, so a new one is the only check.
 	go watchClock(ctx, func() { cancel(errJump) })
 	var retry time.Duration

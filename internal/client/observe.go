@@ -143,7 +143,7 @@ func (b observedBody) Read(p []byte) (int, error) {
 
 const (
 	shortestRead = 2 << 10
-	longestRead  = 64 << 10
+	longestRead  = transport.MaxTimedReadBytes
 	quickRead    = 100 * time.Millisecond
 )
 

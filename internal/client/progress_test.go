@@ -138,3 +138,17 @@ func TestBytesThatLeaveTheKernelAreProgress(t *testing.T) {
 	}
 	_ = resp.Body.Close()
 }
+
+// A link may slow down after a quick start, or a buffer may have hidden its speed (R4072).
+func TestReadsOfAChunkStayShortOnAQuickLink(t *testing.T) {
+	body := &chunkedBody{ReadCloser: io.NopCloser(bytes.NewReader(make([]byte, 1<<20))), size: shortestRead}
+	for buf := make([]byte, 64<<10); ; {
+		n, err := body.Read(buf)
+		if n > 16<<10 {
+			t.Fatalf("a read waits for %d bytes", n)
+		}
+		if err != nil {
+			return
+		}
+	}
+}

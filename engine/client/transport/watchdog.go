@@ -105,7 +105,8 @@ func (w *Watchdog) Doubt(limit time.Duration) {
 	w.updateLocked()
 }
 
-// Reader returns a reader whose every Read is a wait. So a long message is not silence.
+// Reader returns a reader whose every Read is a wait. So a long message is not silence,
+// if the source is a connection or a [ShortReader].
 func (w *Watchdog) Reader(source io.Reader) io.Reader { return watched{source, w} }
 
 type watched struct {
@@ -117,6 +118,20 @@ func (r watched) Read(p []byte) (int, error) {
 	r.watchdog.Begin()
 	defer r.watchdog.End()
 	return r.source.Read(p)
+}
+
+// MaxTimedReadBytes bounds a read of which only the end can be seen. Packages http and
+// websocket return from one only when its buffer is full, or the chunk or frame ends. So a
+// long read on a slow link looks like silence. This much is one TLS record.
+const MaxTimedReadBytes = 16 << 10
+
+// ShortReader returns a reader that reads at most [MaxTimedReadBytes] at a time.
+func ShortReader(source io.Reader) io.Reader { return shortReader{source} }
+
+type shortReader struct{ source io.Reader }
+
+func (r shortReader) Read(p []byte) (int, error) {
+	return r.source.Read(p[:min(len(p), MaxTimedReadBytes)])
 }
 
 // isThirdSpent reports whether the current wait has taken a third of its limit.

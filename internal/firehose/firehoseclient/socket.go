@@ -13,6 +13,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/sluice-relay/sluice/engine/client/transport"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -97,7 +98,7 @@ func (r *reader) message(body io.Reader, buf []byte) ([]byte, error) {
 			into = buf[:min(len(buf), 4096)] // thrown away
 		}
 		r.steps.Add(1)
-		n, err := body.Read(into)
+		n, err := body.Read(into[:min(len(into), transport.MaxTimedReadBytes)])
 		r.steps.Add(1)
 		if len(room) > 0 {
 			buf = buf[:len(buf)+n]
