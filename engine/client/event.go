@@ -157,11 +157,11 @@ func draft(id, typ string, origin []byte, data any, attributes Attributes) ([]by
 	const fixedBytes = 96 // names, punctuation and the time
 	text := make([]byte, 0, fixedBytes+len(id)+len(typ)+len(origin)+len(extra)+len(payload)+positionBytes)
 	text = append(text, `{"aep":"0.1","id":`...)
-	text = append(text, encode(id)...)
+	text = appendString(text, id)
 	text = append(text, `,"type":`...)
-	text = append(text, encode(typ)...)
+	text = appendString(text, typ)
 	text = append(text, `,"time":"`...)
-	text = time.Now().UTC().AppendFormat(text, "2006-01-02T15:04:05.000Z")
+	text = appendTime(text, time.Now())
 	text = append(text, `",`...)
 	text = append(text, origin...)
 	if extra != nil {
@@ -179,6 +179,14 @@ func draft(id, typ string, origin []byte, data any, attributes Attributes) ([]by
 		return nil, usage("the %s has %d bytes, and the limit is 1 MiB", typ, len(text))
 	}
 	return text, nil
+}
+
+// appendTime appends a time in UTC with milliseconds. Package time has a fast path for
+// RFC 3339 only without them.
+func appendTime(text []byte, t time.Time) []byte {
+	text = t.UTC().AppendFormat(text, time.RFC3339)
+	millis := t.Nanosecond() / 1e6
+	return append(text[:len(text)-1], '.', byte('0'+millis/100), byte('0'+millis/10%10), byte('0'+millis%10), 'Z')
 }
 
 // inside returns an object's text without its braces.

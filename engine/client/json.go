@@ -108,3 +108,16 @@ func encode(v any) []byte {
 	text, _ := json.Marshal(v)
 	return text
 }
+
+// appendString appends what encode returns for a string, and is quicker for a plain one.
+func appendString(text []byte, s string) []byte {
+	for _, c := range []byte(s) {
+		isPlain := c >= ' ' && c <= '~' && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&'
+		if !isPlain {
+			return append(text, encode(s)...)
+		}
+	}
+	text = append(text, '"')
+	text = append(text, s...)
+	return append(text, '"')
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"reflect"
 	"testing"
+	"time"
 )
 
 // R2543
@@ -37,6 +38,21 @@ func FuzzMembersAgreeWithPackageJSON(f *testing.F) {
 		}
 		if !reflect.DeepEqual(got, want) || !bytes.Equal(eventOf(v).Data, want["data"]) {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+func FuzzShortcutsAgreeWithTheStandardLibrary(f *testing.F) {
+	for i, seed := range []string{"", "run.started", `"`, `\`, "<", ">", "&", "\n", "\x7f", "é", "\xff"} {
+		f.Add(seed, int64(i)*99_999_999)
+	}
+	f.Fuzz(func(t *testing.T, s string, nanos int64) {
+		if got := appendString(nil, s); !bytes.Equal(got, encode(s)) {
+			t.Errorf("%q becomes %s", s, got)
+		}
+		at := time.Unix(0, nanos).In(time.FixedZone("", 3600))
+		if got := appendTime(nil, at); string(got) != at.UTC().Format("2006-01-02T15:04:05.000Z") {
+			t.Errorf("%v becomes %s", at, got)
 		}
 	})
 }
