@@ -42,8 +42,10 @@ export interface Client {
 	flush(): Promise<void>;
 	/** Sends a command, retries it, and resolves to the agent's `control.accepted`. */
 	command(session: string, type: string, data?: object, options?: CommandOptions): Promise<Event>;
-	/** Yields events and gaps, across disconnects. A slow caller loses nothing. */
+	/** Yields events and gaps, across disconnects. A slow caller loses nothing. `return` and `throw` also end a pending `next`. */
 	follow(options?: FollowOptions): AsyncGenerator<Item, void, void>;
+	/** Yields the rows of all sessions, and again whenever they change, across disconnects. It ends as `follow` does. */
+	watch(options?: WatchOptions): AsyncGenerator<Update, void, void>;
 	/** Lists sessions with their open runs and questions. */
 	sessions(options?: SessionsOptions): Promise<SessionList>;
 	/** Aborts open replies, withdraws open questions, flushes and disconnects. A command whose handler is still running is not acknowledged. */
@@ -267,6 +269,46 @@ export interface FollowOptions {
 export type Item =
 	| { event: Event; fleet?: string; gap?: undefined; cursor: string }
 	| { event?: undefined; fleet?: undefined; gap: string; cursor: string };
+
+export interface WatchOptions {
+	/** A row must have one of the given values in each attribute, such as `{ state: ["active", "waiting"] }`. */
+	filter?: { [name in "state" | "agent" | "project" | "host" | "person"]?: string | readonly string[] };
+	/** By default "sse". Use "websocket" in a page, where all tabs share six HTTP connections to a host. */
+	transport?: "sse" | "websocket";
+	/** Ends the iteration with the signal's reason. */
+	signal?: AbortSignal;
+}
+
+export interface Update {
+	/** The current rows, by `session`, or by `fleet/session` if a row names its fleet. The next update changes this same map. */
+	rows: ReadonlyMap<string, Row>;
+	/** The rows that are new or replaced since the last update. After a reconnect, all are. */
+	changed: Row[];
+	/** The rows of the last update that are gone, each in its last form. */
+	removed: Row[];
+	/** Why the rows may be old or missing, or "". */
+	outdated: string;
+}
+
+/** A session's summary, as the relay sends it. */
+export interface Row {
+	session: string;
+	/** Only for a token that reads all fleets. */
+	fleet?: string;
+	agent: string;
+	state: ListedSession["state"];
+	project?: string;
+	host?: string;
+	person?: string;
+	/** Whether a client claims the session. */
+	connected?: boolean;
+	/** The latest open questions, which `command` takes as `question`. */
+	questions?: Event[];
+	open_questions?: number;
+	last_run?: ListedSession["last_run"];
+	usage?: ListedSession["usage"];
+	[member: string]: unknown;
+}
 
 export type ErrorKind =
 	| "usage" // a bad argument, address or invitation, or a call after close

@@ -56,6 +56,11 @@ const isReactNative = isBrowser && /** @type {any} */ (globalThis).navigator?.pr
 /** Whether fetch can open a WebSocket, as in workerd. */
 const upgradesByFetch = "WebSocketPair" in globalThis;
 
+/** The end of a message about a request without a response. Beyond its limit, Bun queues requests and does not say so. */
+const requestLimit = "Bun" in globalThis
+	? "; Bun allows 256 requests at a time unless BUN_CONFIG_MAX_HTTP_REQUESTS raises that, and each follow or watch keeps one"
+	: "";
+
 /** Returns a variable of the environment, or null if the host forbids reading it, as Deno may. @param {string} name */
 function variable(name) {
 	try {
@@ -236,6 +241,9 @@ class Denial extends Error {
 	}
 }
 
+/** The relay lacks what a reader needs. That is final unless the reader has worked before (R2808). */
+class Unsupported extends Error {}
+
 /** An open socket has ended, or a stream has not opened. */
 class Disconnect extends Error {
 	closeCode = 0;
@@ -336,9 +344,9 @@ function onWake(action) {
  * Waits for a promise, but fails when the signal aborts or the time has passed.
  * @template T @param {Promise<T>} promise @param {number} ms @param {AbortSignal} signal @param {string} what @returns {Promise<T>}
  */
-function within(promise, ms, signal, what) {
+function within(promise, ms, signal, what, suffix = "") {
 	const result = deferred();
-	const deadline = new Deadline(ms, () => result.reject(new Error(`${what} took over ${ms} ms`)));
+	const deadline = new Deadline(ms, () => result.reject(new Error(`${what} took over ${ms} ms${suffix}`)));
 	const forget = onAbort(signal, () => result.reject(signal.reason));
 	promise.then(result.resolve, result.reject);
 	return result.promise.finally(forget).finally(() => deadline.clear());
@@ -959,6 +967,245 @@ class Order {
 	}
 }
 
+// ---- inbox.mjs
+// Reading one WebSocket as if it were a stream (R3406, R3407).
+
+/** The blocks that a WebSocket has received and the caller has not taken. It cannot hold the relay back, so it closes instead (R3407). */
+class Inbox {
+	/** @type {Block[]} */
+	#blocks = [];
+	#length = 0; // of their messages
+	#change = deferred();
+	#hasEnded = false;
+
+	/** @param {Block} block @param {string} text its message @returns {"full" | void} */
+	add(block, text) {
+		this.#blocks.push(block);
+		this.#length += text.length;
+		this.#change.resolve();
+		// Closing at a cursor makes progress even if one batch fills the queue.
+		if (this.#length > (block.id ? 4 * MiB : 32 * MiB)) return "full";
+	}
+
+	end() {
+		this.#hasEnded = true;
+		this.#change.resolve();
+	}
+
+	/** Yields all blocks that have arrived, also those that are left at the end. */
+	async *reads() {
+		while (this.#blocks.length > 0 || !this.#hasEnded) {
+			await this.#change.promise;
+			this.#change = deferred();
+			const taken = this.#length;
+			yield this.#blocks.splice(0);
+			this.#length -= taken;
+		}
+	}
+}
+
+/** Returns the error for an error frame that answers a feed's request. @param {Json} frame @param {string} what */
+function refusalOf(frame, what) {
+	const { code, detail = code } = frame;
+	const why = `the relay refuses ${what}: ${detail}`;
+	if (code === "unauthorized") return new Denial(why, code);
+	return isTemporary(frame) ? new Error(why) : new SluiceError("refused", why, code);
+}
+
+/**
+ * Does what streamOf does, over one WebSocket.
+ * @param {Relay} relay @param {Feed} feed @param {Retry} retry @param {AbortSignal} signal
+ */
+async function* socketOf(relay, feed, retry, signal) {
+	const connection = await Connection.open(relay, "token", "observe", signal, retry.stretch);
+	const inbox = new Inbox();
+	const blockOf = feed.listen(connection);
+	let isClosing = false; // the relay has announced the end, as at a token's expiry
+	let hasOpened = false;
+	const conversation = connection.converse({}, signal, (message, text) => {
+		if (message.type === "closing" && hasOpened) isClosing = true;
+		const block = blockOf(message, text);
+		if (!block) return;
+		hasOpened = true;
+		return inbox.add(block, text);
+	});
+	const ending = conversation.catch((error) => error).finally(() => inbox.end());
+	yield* inbox.reads();
+	const why = await ending;
+	retry.stretch = Math.min(connection.stretch * (why instanceof Disconnect && why.wasSilent ? 2 : 1), 256);
+	if (why instanceof Disconnect && isClosing) await retry.pause(why.wait, signal);
+	else if (why !== "full") throw why;
+}
+
+// ---- stream.mjs
+// Reading one stream of server-sent events.
+
+/** Reads the blocks of a response. It reads only when asked, so TCP holds the relay back. */
+class BlockReader {
+	#reader;
+	#patience;
+	#signal;
+	#silence;
+	/** @type {(error: unknown) => void} fails the latest read */
+	#interrupt = () => {};
+	#decoder = new TextDecoder();
+	#rest = ""; // of the last line
+	/** @type {Block} */
+	#block = {};
+
+	/** @param {Response} response @param {AbortSignal} signal must abort in the end */
+	constructor({ body, headers }, signal) {
+		this.#reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader();
+		this.#patience = patienceFor(headers.get("Sluice-Heartbeat-Ms")) || 75_000;
+		this.#signal = signal;
+		// A read often has one event, so all reads share the time limit and the listener.
+		this.#silence = new Deadline(this.#patience, () => this.#interrupt(new Error(`the relay's heartbeat took over ${this.#patience} ms`)));
+		onAbort(signal, () => {
+			this.#silence.clear();
+			this.#interrupt(signal.reason);
+		});
+	}
+
+	/** Returns the blocks that one read completes, or undefined at the end. */
+	async read() {
+		this.#signal.throwIfAborted();
+		this.#silence.reset(this.#patience);
+		/** @type {{value?: Uint8Array, done: boolean}} */
+		const { value, done } = await new Promise((resolve, reject) => {
+			this.#interrupt = reject;
+			this.#reader.read().then(resolve, reject);
+		});
+		this.#silence.clear();
+		return done ? undefined : this.#split(this.#decoder.decode(value, { stream: true }));
+	}
+
+	/** @param {string} text */
+	#split(text) {
+		const lines = text.split("\n");
+		lines[0] = this.#rest + lines[0];
+		this.#rest = lines.pop() ?? "";
+		if (this.#rest.length > 16 * MiB) throw new SluiceError("refused", "the stream has an event over 16 MiB");
+		const blocks = [];
+		for (const line of lines) {
+			if (line === "") {
+				blocks.push(this.#block);
+				this.#block = {};
+			} else {
+				addField(this.#block, line);
+			}
+		}
+		return blocks;
+	}
+}
+
+/** @param {Block} block @param {string} line */
+function addField(block, line) {
+	const colon = line.indexOf(":");
+	const value = line.slice(line[colon + 1] === " " ? colon + 2 : colon + 1);
+	if (line.startsWith("data:")) block.data = value;
+	else if (line.startsWith("id:")) block.id = value;
+	else if (line.startsWith("event:")) block.event = value;
+	else if (line.startsWith("retry:")) block.retry = value;
+}
+
+/**
+ * Yields for each read the blocks that have data or a cursor. After an orderly end, as at a token's expiry, it waits until the next stream is due.
+ * @param {Relay} relay @param {Feed} feed @param {Retry} retry @param {AbortSignal} signal
+ */
+async function* streamOf(relay, feed, retry, signal) {
+	const path = feed.path(relay.heartbeat);
+	const request = new AbortController();
+	let hasOpened = false;
+	let wait = 0;
+	const forgetWake = onWake(() => hasOpened && request.abort());
+	onAbort(request.signal, forgetWake); // a caller that has stopped asking never reaches the finally
+	const forgetAbort = onAbort(signal, () => request.abort(signal.reason));
+	try {
+		const response = await relay.get(path, await relay.token("token", signal), request.signal, "text/event-stream");
+		const lack = feed.lackOf(response.headers);
+		const isStream = response.headers.get("Content-Type")?.startsWith("text/event-stream");
+		if (!isStream) throw lack ?? new Error("the server answers with a page that is not the relay's");
+		const reader = new BlockReader(response, request.signal);
+		for (let read = await reader.read(); read; read = await reader.read()) {
+			const blocks = [];
+			for (const block of read) {
+				if (block.retry) wait = boundedWait(block.retry);
+				if (!block.id && block.data === undefined) continue;
+				if (lack) throw lack;
+				if (!hasOpened) wait = 0; // the opening's retry is for EventSource
+				hasOpened = true;
+				blocks.push(block);
+			}
+			if (blocks.length > 0) yield blocks;
+		}
+	} catch (error) {
+		const hasWoken = request.signal.aborted && !signal.aborted;
+		if (!hasWoken) throw error;
+	} finally {
+		forgetAbort();
+		request.abort();
+	}
+	// A busy relay, or a proxy that has lost it, sends an empty stream.
+	if (!hasOpened) throw new Disconnect("it is busy or away", wait);
+	await retry.pause(wait, signal);
+}
+
+// ---- feed.mjs
+// What follow and watch share: reading across disconnects, with either transport (R2763).
+
+/** A block of server-sent events, or a WebSocket's message in that form. @typedef {{event?: string, data?: string, id?: string, retry?: string}} Block */
+
+/**
+ * @template [T=unknown]
+ * @typedef {object} Feed What a reader asks the relay for, and what it makes of the answer.
+ * @property {(heartbeat: number) => string} path of the next stream
+ * @property {(headers: Headers) => Unsupported | undefined} lackOf what a response shows that the relay cannot do
+ * @property {(connection: Connection) => (message: Json, text: string) => Block | void} listen returns the receiver of a new socket's messages
+ * @property {(blocks: Block[], onConnected: () => void) => Iterable<T>} take returns what the caller gets for one read
+ */
+
+/** @param {string} data of a block */
+function messageOf(data) {
+	const message = parse(data);
+	if (!message) throw new SluiceError("refused", "the stream has a message that is not a JSON object");
+	return message;
+}
+
+/**
+ * Yields what the feed makes of each read. The caller must take all of that before it asks again.
+ * An asynchronous step costs more than parsing an event, so the steps here are for whole reads.
+ * @template T @param {Relay} relay @param {Feed<T>} feed @param {unknown} transport @param {AbortController} call
+ */
+async function* readsOf(relay, feed, transport, call) {
+	demand(transport === "sse" || transport === "websocket", 'transport must be "sse" or "websocket"');
+	const open = transport === "sse" ? streamOf : socketOf;
+	const retry = new Retry(relay);
+	const contact = new Deadline(relay.timeout, () => {
+		const awaitsResponse = transport === "sse" && retry.cause === "";
+		call.abort(retry.failure(awaitsResponse ? requestLimit : ""));
+	});
+	onAbort(call.signal, () => contact.clear());
+	let hasOpened = false;
+	const onConnected = () => {
+		hasOpened = true;
+		contact.clear();
+		retry.succeeded();
+		relay.hasAnswered = true;
+	};
+	for (;;) {
+		try {
+			for await (const blocks of open(relay, feed, retry, call.signal)) {
+				call.signal.throwIfAborted();
+				yield feed.take(blocks, onConnected);
+			}
+		} catch (error) {
+			// Once a stream has opened, this is an outage: an upgrade may not have reached every node.
+			if (error instanceof Unsupported && !hasOpened) throw new SluiceError("refused", error.message, "unsupported");
+			await retry.after(error, call.signal);
+		}
+	}
+}
+
 // ---- recent.mjs
 // A bounded memory of events, to drop duplicates.
 
@@ -980,13 +1227,15 @@ class Recent {
 		return this.#values.get(keyOf(event));
 	}
 
-	/** @param {Json} event one that get does not know @param {T} value */
-	set(event, value) {
+	/** Remembers an event, and reports whether it is new. A known one keeps its value. @param {Json} event @param {T} value */
+	add(event, value) {
 		const key = keyOf(event);
+		if (this.#values.has(key)) return false;
 		this.#values.delete(this.#keys[this.#oldest]);
 		this.#values.set(key, value);
 		this.#keys[this.#oldest] = key;
 		this.#oldest = (this.#oldest + 1) % this.limit;
+		return true;
 	}
 }
 
@@ -997,217 +1246,88 @@ function keyOf({ source, id }) {
 }
 
 // ---- follow.mjs
-// Following events, over server-sent events or a WebSocket (R2763).
+// Following events (R2763).
 
 /** The relay has not confirmed that it names fleets, so it would pass on what publishers claim (R2808). */
-class NoFleets extends Error {
-	message = "the relay is too old to name each event's fleet";
-}
+const noFleets = () => new Unsupported("the relay is too old to name each event's fleet");
 
-/** @typedef {{event?: string, data?: string, id?: string, retry?: string}} Block */
+/** The Feed of follow. */
+class EventFeed {
+	#cursor;
+	#filter;
+	#delay;
+	#showFleet;
+	#compress;
+	/** @type {Recent<boolean>} */
+	#seen = new Recent(16_384);
 
-/**
- * Yields the complete blocks of server-sent events. It reads only when asked, so TCP holds the relay back.
- * @param {Response} response @param {AbortSignal} signal
- */
-async function* blocksOf({ body, headers }, signal) {
-	const patience = patienceFor(headers.get("Sluice-Heartbeat-Ms")) || 75_000;
-	const reader = /** @type {ReadableStream<Uint8Array>} */ (body).getReader();
-	const decoder = new TextDecoder();
-	/** @type {Block} */
-	let block = {};
-	for (let rest = ""; ;) {
-		const { value, done } = await within(reader.read(), patience, signal, "the relay's heartbeat");
-		if (done) return;
-		const lines = decoder.decode(value, { stream: true }).split("\n");
-		lines[0] = rest + lines[0];
-		rest = lines.pop() ?? "";
-		if (rest.length > 16 * MiB) throw new SluiceError("refused", "the stream has an event over 16 MiB");
-		for (const line of lines) {
-			const [prefix, name] = /^(event|data|id|retry): ?/.exec(line) ?? [];
-			if (prefix) Object.assign(block, { [name]: line.slice(prefix.length) });
-			if (line !== "") continue;
-			yield block;
-			block = {};
-		}
-	}
-}
-
-/** @param {Json} subscription the members of a subscribe frame, and compress @param {number} heartbeat */
-function queryOf({ cursor, filter, delay, show_fleet: showFleet, compress }, heartbeat) {
-	const query = new URLSearchParams({ cursor, heartbeat_ms: String(heartbeat) });
-	if (filter !== undefined) query.set("filter", stringify(filter));
-	if (delay !== undefined) query.set("delay", delay);
-	if (showFleet) query.set("show_fleet", "1");
-	if (compress) query.set("compress", "1"); // fetch inflates
-	return query;
-}
-
-/**
- * Yields the blocks of one stream that have data or a cursor. After an orderly end, as at a token's expiry, it waits until the next is due.
- * @param {Relay} relay @param {Json} subscription @param {Retry} retry @param {AbortSignal} signal
- */
-async function* streamOf(relay, subscription, retry, signal) {
-	const query = queryOf(subscription, relay.heartbeat);
-	const request = new AbortController();
-	let hasOpened = false;
-	let wait = 0;
-	const forgetWake = onWake(() => hasOpened && request.abort());
-	onAbort(request.signal, forgetWake); // a caller that has stopped asking never reaches the finally
-	const forgetAbort = onAbort(signal, () => request.abort(signal.reason));
-	try {
-		const response = await relay.get(`/stream?${query}`, await relay.token("token", signal), request.signal, "text/event-stream");
-		const { headers } = response;
-		if (!headers.get("Content-Type")?.startsWith("text/event-stream")) throw new Error("the server answers with a page that is not the relay's");
-		const lacksFleets = query.has("show_fleet") && headers.get("Sluice-Show-Fleet") !== "1";
-		for await (const block of blocksOf(response, request.signal)) {
-			signal.throwIfAborted();
-			if (block.retry) wait = boundedWait(block.retry);
-			if (!block.id && block.data === undefined) continue;
-			if (lacksFleets) throw new NoFleets();
-			if (!hasOpened) wait = 0; // the opening's retry is for EventSource
-			hasOpened = true;
-			yield block;
-		}
-	} catch (error) {
-		const hasWoken = request.signal.aborted && !signal.aborted;
-		if (!hasWoken) throw error;
-	} finally {
-		forgetAbort();
-		request.abort();
-	}
-	// A busy relay, or a proxy that has lost it, sends an empty stream.
-	if (!hasOpened) throw new Disconnect("it is busy or away", wait);
-	await retry.pause(wait, signal);
-}
-
-/** The blocks that a WebSocket has received and the caller has not taken. It cannot hold the relay back, so it closes instead (R3407). */
-class Inbox {
-	/** @type {Block[]} */
-	#blocks = [];
-	#length = 0; // of their messages
-	#change = deferred();
-	#hasEnded = false;
-	#isSubscribed = false;
-	/** The relay has announced the end, as at a token's expiry. */
-	isClosing = false;
-
-	/** @param {Connection} connection @param {Json} subscription */
-	constructor(connection, subscription) {
-		this.connection = connection;
-		this.subscription = subscription;
+	/** @param {api.FollowOptions} options */
+	constructor({ filter, cursor = "now", delay, showFleet, compress }) {
+		demand(isName(cursor), 'cursor must be "now", "start" or an item\'s cursor');
+		demand(delay === undefined || delay === 0 || isPositive(delay), "delay must be a number of milliseconds");
+		this.#cursor = cursor;
+		this.#filter = filter && JSON.parse(stringify(filter)); // the caller may change its own
+		this.#delay = delay === undefined ? undefined : `${Math.floor(delay)}ms`;
+		this.#showFleet = showFleet ? true : undefined;
+		this.#compress = compress; // a WebSocket negotiates that by itself
 	}
 
-	/** @param {Json} message @param {string} text @returns {"full" | void} */
-	receive(message, text) {
-		const { type, cursor } = message;
-		if (!this.#isSubscribed) return this.#subscribe(message);
-		if (type === "closing") this.isClosing = true;
-		if (type === "cursor") return this.#add({ id: cursor }, text);
-		if (type === "gap") return this.#add({ event: "gap", data: text, id: cursor }, text);
-		if (type?.includes(".")) return this.#add({ data: text }, text);
+	/** @param {number} heartbeat */
+	path(heartbeat) {
+		const query = new URLSearchParams({ cursor: this.#cursor, heartbeat_ms: String(heartbeat) });
+		if (this.#filter !== undefined) query.set("filter", stringify(this.#filter));
+		if (this.#delay !== undefined) query.set("delay", this.#delay);
+		if (this.#showFleet) query.set("show_fleet", "1");
+		if (this.#compress) query.set("compress", "1"); // fetch inflates
+		return `/stream?${query}`;
 	}
 
-	/** @param {Json} message */
-	#subscribe(message) {
-		const { type, code, detail = code } = message;
-		if (type === "hello") this.connection.send(JSON.stringify({ type: "subscribe", id: "follow", ...this.subscription }));
-		if (type === "error") {
-			const why = `the relay refuses the subscription: ${detail}`;
-			if (code === "unauthorized") throw new Denial(why, code);
-			throw isTemporary(message) ? new Error(why) : new SluiceError("refused", why, code);
-		}
-		if (type !== "subscribed") return;
-		if (this.subscription.show_fleet && message.show_fleet !== true) throw new NoFleets();
-		this.#isSubscribed = true;
+	/** @param {Headers} headers */
+	lackOf(headers) {
+		const isStream = headers.get("Content-Type")?.startsWith("text/event-stream");
+		const lacksFleets = isStream && this.#showFleet && headers.get("Sluice-Show-Fleet") !== "1";
+		return lacksFleets ? noFleets() : undefined;
 	}
 
-	/** @param {Block} block @param {string} text @returns {"full" | void} */
-	#add(block, text) {
-		this.#blocks.push(block);
-		this.#length += text.length;
-		this.#change.resolve();
-		// Closing at a cursor makes progress even if one batch fills the queue.
-		if (this.#length > (block.id ? 4 * MiB : 32 * MiB)) return "full";
+	/**
+	 * Only gaps and the ends of batches have a cursor (R3406).
+	 * @param {Connection} connection @returns {(message: Json, text: string) => Block | void}
+	 */
+	listen(connection) {
+		let isSubscribed = false;
+		return (message, text) => {
+			const { type, cursor } = message;
+			if (!isSubscribed) isSubscribed = this.#subscribe(connection, message);
+			else if (type === "cursor") return { id: cursor };
+			else if (type === "gap") return { event: "gap", data: text, id: cursor };
+			else if (type?.includes(".")) return { data: text };
+		};
 	}
 
-	end() {
-		this.#hasEnded = true;
-		this.#change.resolve();
+	/** Reports whether the message confirms the subscription. @param {Connection} connection @param {Json} message */
+	#subscribe(connection, message) {
+		const request = { type: "subscribe", id: "follow", filter: this.#filter, delay: this.#delay, show_fleet: this.#showFleet, cursor: this.#cursor };
+		if (message.type === "hello") connection.send(JSON.stringify(request));
+		if (message.type === "error") throw refusalOf(message, "the subscription");
+		if (message.type !== "subscribed") return false;
+		if (this.#showFleet && message.show_fleet !== true) throw noFleets();
+		return true;
 	}
 
-	/** Yields all blocks, also those that are left at the end. */
-	async *blocks() {
-		while (this.#blocks.length > 0 || !this.#hasEnded) {
-			await this.#change.promise;
-			this.#change = deferred();
-			const taken = this.#length;
-			yield* this.#blocks.splice(0);
-			this.#length -= taken;
-		}
-	}
-}
-
-/**
- * Does what streamOf does, over one WebSocket. Only gaps and the ends of batches have a cursor (R3406).
- * @param {Relay} relay @param {Json} subscription @param {Retry} retry @param {AbortSignal} signal
- */
-async function* socketOf(relay, subscription, retry, signal) {
-	const connection = await Connection.open(relay, "token", "observe", signal, retry.stretch);
-	const inbox = new Inbox(connection, subscription);
-	const conversation = connection.converse({}, signal, (message, text) => inbox.receive(message, text));
-	const ending = conversation.catch((error) => error).finally(() => inbox.end());
-	for await (const block of inbox.blocks()) {
-		signal.throwIfAborted();
-		yield block;
-	}
-	const why = await ending;
-	retry.stretch = Math.min(connection.stretch * (why instanceof Disconnect && why.wasSilent ? 2 : 1), 256);
-	if (why instanceof Disconnect && inbox.isClosing) await retry.pause(why.wait, signal);
-	else if (why !== "full") throw why;
-}
-
-/** @param {Relay} relay @param {api.FollowOptions} options @param {AbortController} call @returns {AsyncGenerator<api.Item, void, void>} */
-async function* itemsOf(relay, { filter, cursor = "now", delay, showFleet, compress, transport = "sse" }, call) {
-	demand(isName(cursor), 'cursor must be "now", "start" or an item\'s cursor');
-	demand(delay === undefined || delay === 0 || isPositive(delay), "delay must be a number of milliseconds");
-	demand(transport === "sse" || transport === "websocket", 'transport must be "sse" or "websocket"');
-	const open = transport === "sse" ? streamOf : socketOf;
-	const subscription = {
-		filter: filter && JSON.parse(stringify(filter)), // the caller may change its own
-		delay: delay === undefined ? undefined : `${Math.floor(delay)}ms`,
-		show_fleet: showFleet ? true : undefined,
-		compress: transport === "sse" ? compress : undefined, // a WebSocket negotiates that by itself
-	};
-	const retry = new Retry(relay);
-	const seen = new Recent(16_384);
-	let hasOpened = false;
-	const contact = new Deadline(relay.timeout, () => call.abort(retry.failure()));
-	onAbort(call.signal, () => contact.clear());
-	for (;;) {
-		try {
-			for await (const { event: name, data, id } of open(relay, { ...subscription, cursor }, retry, call.signal)) {
-				if (id) {
-					cursor = id;
-					hasOpened = true;
-					contact.clear();
-					retry.succeeded();
-					relay.hasAnswered = true;
-				}
-				if (data === undefined) continue;
-				const event = parse(data);
-				if (!event) throw new SluiceError("refused", "the stream has a message that is not a JSON object");
-				if (name === "gap") yield { gap: event.reason, cursor };
-				const fleet = showFleet ? event.sluicefleet : undefined;
-				const identity = { source: [fleet, event.source], id: event.id };
-				if (name !== undefined || seen.get(identity)) continue;
-				seen.set(identity, true);
-				yield { event: /** @type {api.Event} */ (event), ...(showFleet && { fleet }), cursor };
-			}
-		} catch (error) {
-			// Once a stream has opened, this is an outage: an upgrade may not have reached every node.
-			if (error instanceof NoFleets && !hasOpened) throw new SluiceError("refused", error.message, "unsupported");
-			await retry.after(error, call.signal);
+	/** @param {Block[]} blocks @param {() => void} onConnected @returns {Generator<api.Item, void, void>} */
+	*take(blocks, onConnected) {
+		if (blocks.some(({ id }) => id)) onConnected();
+		for (const { event: name, data, id } of blocks) {
+			if (id) this.#cursor = id;
+			if (data === undefined) continue;
+			const cursor = this.#cursor;
+			const event = /** @type {api.Event & Json} */ (messageOf(data));
+			if (name === "gap") yield { gap: /** @type {string} */ (event.reason), cursor };
+			if (name !== undefined) continue;
+			const fleet = /** @type {string | undefined} */ (event.sluicefleet);
+			const identity = this.#showFleet ? { source: [fleet, event.source], id: event.id } : event;
+			if (!this.#seen.add(identity, true)) continue;
+			yield this.#showFleet ? { event, fleet, cursor } : { event, cursor };
 		}
 	}
 }
@@ -2692,7 +2812,7 @@ class Publisher {
 
 		/** @type {{session: Session, ack?: Entry}} */
 		const record = { session };
-		this.#seen.set(event, record);
+		this.#seen.add(event, record);
 		/** @param {Rejection} [rejection] */
 		const acknowledge = (rejection) => {
 			const [reason, detail, sluicereason] = rejection ?? [];
@@ -3173,7 +3293,7 @@ class Relay {
 	async get(path, token, signal, accept = "application/json") {
 		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
 		/** @param {Json} route */
-		const request = (route, ms = 10_000) => within(fetch(this.url + path, { headers, signal, redirect: "manual", ...uncached(), ...route }), ms, signal, "the request");
+		const request = (route, ms = 10_000) => within(fetch(this.url + path, { headers, signal, redirect: "manual", ...uncached(), ...route }), ms, signal, "the request", requestLimit);
 		// If the proxy has failed its probe, a fetch that the program has replaced may still know a way.
 		const lastResort = (/** @type {unknown} */ proxysError) => request(directRoute, firstPatience).catch(() => Promise.reject(proxysError));
 		const response = await this.route("fetch", signal).then(request, lastResort);
@@ -3204,6 +3324,162 @@ class Relay {
 			}
 			return text;
 		});
+	}
+}
+
+// ---- watch.mjs
+// Watching the rows of sessions (R4760).
+
+const rowAttributes = ["state", "agent", "project", "host", "person"];
+const rowFrames = ["snapshot", "row", "row.removed", "snapshot.end"];
+
+const noWatches = () => new Unsupported("the relay is too old to watch sessions");
+
+/** The rows, and how they differ from the last update. */
+class Table {
+	/** @type {Map<string, api.Row>} */
+	#rows = new Map();
+	/** @type {Map<string, api.Row>} */
+	#changed = new Map();
+	/** @type {Map<string, api.Row>} */
+	#removed = new Map();
+	/** @type {Set<string>} the keys of the rows that the last update lacked */
+	#added = new Set();
+	#outdated = "";
+	#isReplaced = false;
+	/** @type {{rows: Map<string, api.Row>, outdated: string} | undefined} until its end. Each connection begins with a new one. */
+	#snapshot;
+
+	/** @param {Json} frame */
+	apply(frame) {
+		const { type, fleet, session, outdated } = frame;
+		if (type === "snapshot") this.#snapshot = { rows: new Map(), outdated: isName(outdated) ? outdated : "" };
+		if (type === "snapshot.end") this.#endSnapshot();
+		if (typeof session !== "string") return;
+		const key = isName(fleet) ? `${fleet}/${session}` : session;
+		const row = /** @type {api.Row} */ (frame);
+		if (this.#snapshot) {
+			if (type === "row") this.#snapshot.rows.set(key, row);
+			if (type === "row.removed") this.#snapshot.rows.delete(key);
+		} else {
+			if (type === "row") this.#put(key, row);
+			if (type === "row.removed") this.#remove(key);
+		}
+	}
+
+	/** Returns the changes since the last update, unless there are none or a snapshot is unfinished. @returns {api.Update | undefined} */
+	takeUpdate() {
+		const hasNews = this.#isReplaced || this.#changed.size > 0 || this.#removed.size > 0;
+		if (!hasNews || this.#snapshot) return undefined;
+		const update = { rows: this.#rows, changed: [...this.#changed.values()], removed: [...this.#removed.values()], outdated: this.#outdated };
+		this.#changed.clear();
+		this.#removed.clear();
+		this.#added.clear();
+		this.#isReplaced = false;
+		return update;
+	}
+
+	#endSnapshot() {
+		if (!this.#snapshot) return;
+		const { rows, outdated } = this.#snapshot;
+		for (const key of this.#rows.keys()) {
+			if (!rows.has(key)) this.#remove(key);
+		}
+		for (const [key, row] of rows) this.#put(key, row);
+		this.#outdated = outdated;
+		this.#isReplaced = true;
+		this.#snapshot = undefined;
+	}
+
+	/** @param {string} key @param {api.Row} row */
+	#put(key, row) {
+		const isKnown = this.#rows.has(key) || this.#removed.has(key);
+		if (!isKnown) this.#added.add(key);
+		this.#removed.delete(key);
+		this.#rows.set(key, row);
+		this.#changed.set(key, row);
+	}
+
+	/** @param {string} key */
+	#remove(key) {
+		const row = this.#rows.get(key);
+		if (!row) return;
+		if (!this.#added.has(key)) this.#removed.set(key, row);
+		this.#added.delete(key);
+		this.#rows.delete(key);
+		this.#changed.delete(key);
+	}
+}
+
+/** The Feed of watch. */
+class RowFeed {
+	/** @type {Record<string, string[]>} */
+	#filter = {};
+	#table = new Table();
+
+	/** @param {api.WatchOptions} options */
+	constructor({ filter = {} }) {
+		demand(isObject(filter), 'filter must be an object, such as { state: "waiting" }');
+		for (const [name, given] of Object.entries(filter)) {
+			demand(rowAttributes.includes(name), `a watch cannot filter by "${name}", only by ${rowAttributes.join(", ")}`);
+			if (given === undefined) continue;
+			const values = Array.isArray(given) ? [...given] : [given];
+			demand(values.length > 0 && values.every((value) => typeof value === "string"), `filter.${name} must be a string or a non-empty list of strings`);
+			this.#filter[name] = values;
+		}
+	}
+
+	/** @param {number} heartbeat */
+	path(heartbeat) {
+		const query = new URLSearchParams({ watch: "1", heartbeat_ms: String(heartbeat) });
+		for (const [name, values] of Object.entries(this.#filter)) {
+			for (const value of values) query.append(name, value);
+		}
+		return `/sessions?${query}`;
+	}
+
+	/** A relay without watches ignores the parameter, and sends its list. @param {Headers} headers */
+	lackOf(headers) {
+		return headers.get("Content-Type")?.startsWith("application/json") ? noWatches() : undefined;
+	}
+
+	/**
+	 * A relay without watches ignores the frame (R306), and a snapshot may come after a later pong. So one that is too old
+	 * to confirm a heartbeat first gets an invalid watch: if it can watch, it refuses that before it answers a ping (R309).
+	 * @param {Connection} connection @returns {(message: Json, text: string) => Block | void}
+	 */
+	listen(connection) {
+		/** @type {"probing" | "asked" | "watching"} */
+		let state = "probing";
+		const ask = () => {
+			state = "asked";
+			connection.send(JSON.stringify({ type: "watch", id: "watch", filter: this.#filter }));
+		};
+		return (message, text) => {
+			const { type, code, capabilities } = message;
+			if (type === "hello" && capabilities?.experimental?.heartbeat_ms) return ask();
+			if (type === "hello") {
+				connection.send('{"type":"watch","filter":0}');
+				connection.ping();
+			}
+			if (state === "probing" && code === "invalid-filter") return ask();
+			if (state === "probing" && type === "pong") throw noWatches();
+			if (state !== "watching" && type === "error") throw refusalOf(message, "the watch");
+			if (type === "snapshot") state = "watching";
+			if (rowFrames.includes(type)) return { data: text };
+		};
+	}
+
+	/** @param {Block[]} blocks @param {() => void} onConnected */
+	take(blocks, onConnected) {
+		for (const { event: name, data } of blocks) {
+			if (name !== undefined || data === undefined) continue;
+			const frame = messageOf(data);
+			if (frame.type === "snapshot") onConnected();
+			this.#table.apply(frame);
+		}
+		const update = this.#table.takeUpdate();
+		return update ? [update] : [];
 	}
 }
 
@@ -3276,7 +3552,7 @@ class Replies {
 		const reply = this.#take(key) ?? new Progress(event);
 		const data = event.data ?? {};
 		const added = isPiece ? reply.addPiece(data) : reply.addWhole(data);
-		if (reply.done) this.#done.set(identity, true);
+		if (reply.done) this.#done.add(identity, true);
 		else this.#keep(key, reply);
 		return added === undefined ? [] : [reply.report(added)];
 	}
@@ -3310,15 +3586,60 @@ class Replies {
 // ---- index.mjs
 // The entry point: what client.d.mts declares.
 
+/**
+ * A generator queues return and throw behind a pending next, which a quiet stream never settles. So these call stop first.
+ * @template T @param {AsyncGenerator<T, void, void>} generator @param {() => void} stop
+ */
+function stoppable(generator, stop) {
+	for (const name of /** @type {const} */ (["return", "throw"])) {
+		const original = generator[name].bind(generator);
+		const value = (/** @type {any} */ argument) => {
+			stop();
+			return original(argument);
+		};
+		Object.defineProperty(generator, name, { value, writable: true, configurable: true });
+	}
+	return generator;
+}
+
 /** @type {typeof api.connect} */
 function connect(options = {}) {
 	demand(isObject(options), "connect takes an object, such as { url, token }");
 	const relay = new Relay(options);
 	const publisher = new Publisher(relay, options);
 	const closed = new SluiceError("cancelled", "the client is closed");
-	/** @type {Set<AbortController>} the commands, lists and follows in progress */
+	/** @type {Set<AbortController>} the commands, lists, follows and watches in progress */
 	const calls = new Set();
 	const checkOpen = () => demand(!publisher.isClosed, closed.message);
+
+	/**
+	 * @template T @template {api.FollowOptions | api.WatchOptions} O
+	 * @param {new (options: O) => Feed<T>} Kind @param {O} readOptions
+	 */
+	function read(Kind, readOptions) {
+		const call = new AbortController();
+		async function* generate() {
+			checkOpen();
+			const { signal, transport = "sse" } = readOptions;
+			const forget = onAbort(signal, () => call.abort(signal?.reason));
+			calls.add(call);
+			try {
+				for await (const values of readsOf(relay, new Kind(readOptions), transport, call)) {
+					for (const value of values) {
+						yield value;
+						call.signal.throwIfAborted();
+					}
+				}
+			} catch (error) {
+				if (error !== closed) throw error;
+			} finally {
+				forget();
+				call.abort();
+				calls.delete(call);
+			}
+		}
+		return stoppable(generate(), () => call.abort(closed));
+	}
 
 	return {
 		session(name, sessionOptions = {}) {
@@ -3346,22 +3667,8 @@ function connect(options = {}) {
 			calls.add(call);
 			return listSessions(relay, listOptions, call).finally(forget).finally(() => calls.delete(call));
 		},
-		async *follow(followOptions = {}) {
-			checkOpen();
-			const { signal } = followOptions;
-			const call = new AbortController();
-			const forget = onAbort(signal, () => call.abort(signal?.reason));
-			calls.add(call);
-			try {
-				yield* itemsOf(relay, followOptions, call);
-			} catch (error) {
-				if (error !== closed) throw error;
-			} finally {
-				forget();
-				call.abort();
-				calls.delete(call);
-			}
-		},
+		follow: (followOptions = {}) => read(EventFeed, followOptions),
+		watch: (watchOptions = {}) => read(RowFeed, watchOptions),
 		async close() {
 			if (publisher.isClosed) return;
 			calls.forEach((call) => call.abort(closed));

@@ -84,3 +84,18 @@ func TestAKeptTokenStandsInOnlyForItsOwnUser(t *testing.T) {
 func TestACommandsTimeStartsAgainWithEachStep(t *testing.T) {
 	runNode(t, "--no-warnings", "testdata/slowcommand.mjs")
 }
+
+// Covers R2763, R4760.
+func TestReturnAndThrowEndAQuietReader(t *testing.T) {
+	runNode(t, "testdata/stop.mjs")
+}
+
+// Covers R2763.
+func TestBunsLimitOfRequestsIsNamed(t *testing.T) {
+	runNode(t, "testdata/requestlimit.mjs")
+}
+
+// Covers R4760.
+func TestAWatchYieldsOnceForEachRead(t *testing.T) {
+	runNode(t, "testdata/watch.mjs")
+}

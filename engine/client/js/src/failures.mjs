@@ -60,6 +60,9 @@ export class Denial extends Error {
 	}
 }
 
+/** The relay lacks what a reader needs. That is final unless the reader has worked before (R2808). */
+export class Unsupported extends Error {}
+
 /** An open socket has ended, or a stream has not opened. */
 export class Disconnect extends Error {
 	closeCode = 0;

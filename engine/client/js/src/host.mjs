@@ -27,6 +27,11 @@ export const isReactNative = isBrowser && /** @type {any} */ (globalThis).naviga
 /** Whether fetch can open a WebSocket, as in workerd. */
 export const upgradesByFetch = "WebSocketPair" in globalThis;
 
+/** The end of a message about a request without a response. Beyond its limit, Bun queues requests and does not say so. */
+export const requestLimit = "Bun" in globalThis
+	? "; Bun allows 256 requests at a time unless BUN_CONFIG_MAX_HTTP_REQUESTS raises that, and each follow or watch keeps one"
+	: "";
+
 /** Returns a variable of the environment, or null if the host forbids reading it, as Deno may. @param {string} name */
 export function variable(name) {
 	try {

@@ -199,7 +199,7 @@ export class Publisher {
 
 		/** @type {{session: Session, ack?: Entry}} */
 		const record = { session };
-		this.#seen.set(event, record);
+		this.#seen.add(event, record);
 		/** @param {Rejection} [rejection] */
 		const acknowledge = (rejection) => {
 			const [reason, detail, sluicereason] = rejection ?? [];

@@ -23,13 +23,15 @@ export class Recent {
 		return this.#values.get(keyOf(event));
 	}
 
-	/** @param {Json} event one that get does not know @param {T} value */
-	set(event, value) {
+	/** Remembers an event, and reports whether it is new. A known one keeps its value. @param {Json} event @param {T} value */
+	add(event, value) {
 		const key = keyOf(event);
+		if (this.#values.has(key)) return false;
 		this.#values.delete(this.#keys[this.#oldest]);
 		this.#values.set(key, value);
 		this.#keys[this.#oldest] = key;
 		this.#oldest = (this.#oldest + 1) % this.limit;
+		return true;
 	}
 }
 

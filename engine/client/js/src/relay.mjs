@@ -3,7 +3,7 @@
 import { Detour, firstPatience } from "./detour.mjs";
 import { demand, describe } from "./errors.mjs";
 import { Denial, HTTPError, signedOut } from "./failures.mjs";
-import { hostName, uncached, variable } from "./host.mjs";
+import { hostName, requestLimit, uncached, variable } from "./host.mjs";
 import { Keeper } from "./keeper.mjs";
 import { loginOf, normalAddress, savedLogin, tokenFile } from "./login.mjs";
 import { directRoute, proxyFor } from "./proxy.mjs";
@@ -98,7 +98,7 @@ export class Relay {
 	async get(path, token, signal, accept = "application/json") {
 		const headers = { Accept: accept, ...(token && { Authorization: `Bearer ${token}` }) };
 		/** @param {Json} route */
-		const request = (route, ms = 10_000) => within(fetch(this.url + path, { headers, signal, redirect: "manual", ...uncached(), ...route }), ms, signal, "the request");
+		const request = (route, ms = 10_000) => within(fetch(this.url + path, { headers, signal, redirect: "manual", ...uncached(), ...route }), ms, signal, "the request", requestLimit);
 		// If the proxy has failed its probe, a fetch that the program has replaced may still know a way.
 		const lastResort = (/** @type {unknown} */ proxysError) => request(directRoute, firstPatience).catch(() => Promise.reject(proxysError));
 		const response = await this.route("fetch", signal).then(request, lastResort);

@@ -73,7 +73,7 @@ export class Replies {
 		const reply = this.#take(key) ?? new Progress(event);
 		const data = event.data ?? {};
 		const added = isPiece ? reply.addPiece(data) : reply.addWhole(data);
-		if (reply.done) this.#done.set(identity, true);
+		if (reply.done) this.#done.add(identity, true);
 		else this.#keep(key, reply);
 		return added === undefined ? [] : [reply.report(added)];
 	}

@@ -76,9 +76,9 @@ export function onWake(action) {
  * Waits for a promise, but fails when the signal aborts or the time has passed.
  * @template T @param {Promise<T>} promise @param {number} ms @param {AbortSignal} signal @param {string} what @returns {Promise<T>}
  */
-export function within(promise, ms, signal, what) {
+export function within(promise, ms, signal, what, suffix = "") {
 	const result = deferred();
-	const deadline = new Deadline(ms, () => result.reject(new Error(`${what} took over ${ms} ms`)));
+	const deadline = new Deadline(ms, () => result.reject(new Error(`${what} took over ${ms} ms${suffix}`)));
 	const forget = onAbort(signal, () => result.reject(signal.reason));
 	promise.then(result.resolve, result.reject);
 	return result.promise.finally(forget).finally(() => deadline.clear());

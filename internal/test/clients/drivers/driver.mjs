@@ -6,11 +6,11 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, Replies, SluiceError } from "../../../../engine/client/js/client.mjs";
 
-/** @import {Client, Command, Item, Session, Writer} from "../../../../engine/client/js/client.mjs" */
+/** @import {Client, Command, Item, Session, Update, Writer} from "../../../../engine/client/js/client.mjs" */
 
 /** @type {Client} */
 let client;
-/** @type {AsyncGenerator<Item, void, void>} */
+/** @type {AsyncGenerator<Item | Update, void, void>} */
 let items;
 let following = new AbortController();
 /** @type {Map<number, AbortController>} by the request's number */
@@ -121,6 +121,11 @@ const operations = {
 		following = new AbortController();
 		items = client.follow({ filter, cursor, delay, transport, compress, showFleet, signal: following.signal });
 	},
+	watch({ filter, transport }) {
+		following.abort();
+		following = new AbortController();
+		items = client.watch({ filter, transport, signal: following.signal });
+	},
 	memory() {
 		const { Bun, gc } = /** @type {any} */ (globalThis);
 		if (Bun) return Bun.gc(true);
@@ -132,7 +137,7 @@ const operations = {
 		while (taken.length < count) {
 			const { value, done } = await items.next();
 			if (done) break;
-			taken.push(value);
+			taken.push("rows" in value ? { ...value, rows: [...value.rows.values()] } : value);
 		}
 		return taken;
 	},

@@ -1,0 +1,67 @@
+// What follow and watch share: reading across disconnects, with either transport (R2763).
+
+import { demand, SluiceError } from "./errors.mjs";
+import { Unsupported } from "./failures.mjs";
+import { requestLimit } from "./host.mjs";
+import { socketOf } from "./inbox.mjs";
+import { Retry } from "./retry.mjs";
+import { streamOf } from "./stream.mjs";
+import { Deadline, onAbort } from "./time.mjs";
+import { parse } from "./values.mjs";
+
+/** @import { Connection } from "./connection.mjs" */
+/** @import { Relay } from "./relay.mjs" */
+/** @import { Json } from "./values.mjs" */
+
+/** A block of server-sent events, or a WebSocket's message in that form. @typedef {{event?: string, data?: string, id?: string, retry?: string}} Block */
+
+/**
+ * @template [T=unknown]
+ * @typedef {object} Feed What a reader asks the relay for, and what it makes of the answer.
+ * @property {(heartbeat: number) => string} path of the next stream
+ * @property {(headers: Headers) => Unsupported | undefined} lackOf what a response shows that the relay cannot do
+ * @property {(connection: Connection) => (message: Json, text: string) => Block | void} listen returns the receiver of a new socket's messages
+ * @property {(blocks: Block[], onConnected: () => void) => Iterable<T>} take returns what the caller gets for one read
+ */
+
+/** @param {string} data of a block */
+export function messageOf(data) {
+	const message = parse(data);
+	if (!message) throw new SluiceError("refused", "the stream has a message that is not a JSON object");
+	return message;
+}
+
+/**
+ * Yields what the feed makes of each read. The caller must take all of that before it asks again.
+ * An asynchronous step costs more than parsing an event, so the steps here are for whole reads.
+ * @template T @param {Relay} relay @param {Feed<T>} feed @param {unknown} transport @param {AbortController} call
+ */
+export async function* readsOf(relay, feed, transport, call) {
+	demand(transport === "sse" || transport === "websocket", 'transport must be "sse" or "websocket"');
+	const open = transport === "sse" ? streamOf : socketOf;
+	const retry = new Retry(relay);
+	const contact = new Deadline(relay.timeout, () => {
+		const awaitsResponse = transport === "sse" && retry.cause === "";
+		call.abort(retry.failure(awaitsResponse ? requestLimit : ""));
+	});
+	onAbort(call.signal, () => contact.clear());
+	let hasOpened = false;
+	const onConnected = () => {
+		hasOpened = true;
+		contact.clear();
+		retry.succeeded();
+		relay.hasAnswered = true;
+	};
+	for (;;) {
+		try {
+			for await (const blocks of open(relay, feed, retry, call.signal)) {
+				call.signal.throwIfAborted();
+				yield feed.take(blocks, onConnected);
+			}
+		} catch (error) {
+			// Once a stream has opened, this is an outage: an upgrade may not have reached every node.
+			if (error instanceof Unsupported && !hasOpened) throw new SluiceError("refused", error.message, "unsupported");
+			await retry.after(error, call.signal);
+		}
+	}
+}

@@ -1,0 +1,165 @@
+// Watching the rows of sessions (R4760).
+
+import { demand } from "./errors.mjs";
+import { Unsupported } from "./failures.mjs";
+import { messageOf } from "./feed.mjs";
+import { refusalOf } from "./inbox.mjs";
+import { isName, isObject } from "./values.mjs";
+
+/** @import * as api from "../client.mjs" */
+/** @import { Connection } from "./connection.mjs" */
+/** @import { Block } from "./feed.mjs" */
+/** @import { Json } from "./values.mjs" */
+
+const rowAttributes = ["state", "agent", "project", "host", "person"];
+const rowFrames = ["snapshot", "row", "row.removed", "snapshot.end"];
+
+const noWatches = () => new Unsupported("the relay is too old to watch sessions");
+
+/** The rows, and how they differ from the last update. */
+class Table {
+	/** @type {Map<string, api.Row>} */
+	#rows = new Map();
+	/** @type {Map<string, api.Row>} */
+	#changed = new Map();
+	/** @type {Map<string, api.Row>} */
+	#removed = new Map();
+	/** @type {Set<string>} the keys of the rows that the last update lacked */
+	#added = new Set();
+	#outdated = "";
+	#isReplaced = false;
+	/** @type {{rows: Map<string, api.Row>, outdated: string} | undefined} until its end. Each connection begins with a new one. */
+	#snapshot;
+
+	/** @param {Json} frame */
+	apply(frame) {
+		const { type, fleet, session, outdated } = frame;
+		if (type === "snapshot") this.#snapshot = { rows: new Map(), outdated: isName(outdated) ? outdated : "" };
+		if (type === "snapshot.end") this.#endSnapshot();
+		if (typeof session !== "string") return;
+		const key = isName(fleet) ? `${fleet}/${session}` : session;
+		const row = /** @type {api.Row} */ (frame);
+		if (this.#snapshot) {
+			if (type === "row") this.#snapshot.rows.set(key, row);
+			if (type === "row.removed") this.#snapshot.rows.delete(key);
+		} else {
+			if (type === "row") this.#put(key, row);
+			if (type === "row.removed") this.#remove(key);
+		}
+	}
+
+	/** Returns the changes since the last update, unless there are none or a snapshot is unfinished. @returns {api.Update | undefined} */
+	takeUpdate() {
+		const hasNews = this.#isReplaced || this.#changed.size > 0 || this.#removed.size > 0;
+		if (!hasNews || this.#snapshot) return undefined;
+		const update = { rows: this.#rows, changed: [...this.#changed.values()], removed: [...this.#removed.values()], outdated: this.#outdated };
+		this.#changed.clear();
+		this.#removed.clear();
+		this.#added.clear();
+		this.#isReplaced = false;
+		return update;
+	}
+
+	#endSnapshot() {
+		if (!this.#snapshot) return;
+		const { rows, outdated } = this.#snapshot;
+		for (const key of this.#rows.keys()) {
+			if (!rows.has(key)) this.#remove(key);
+		}
+		for (const [key, row] of rows) this.#put(key, row);
+		this.#outdated = outdated;
+		this.#isReplaced = true;
+		this.#snapshot = undefined;
+	}
+
+	/** @param {string} key @param {api.Row} row */
+	#put(key, row) {
+		const isKnown = this.#rows.has(key) || this.#removed.has(key);
+		if (!isKnown) this.#added.add(key);
+		this.#removed.delete(key);
+		this.#rows.set(key, row);
+		this.#changed.set(key, row);
+	}
+
+	/** @param {string} key */
+	#remove(key) {
+		const row = this.#rows.get(key);
+		if (!row) return;
+		if (!this.#added.has(key)) this.#removed.set(key, row);
+		this.#added.delete(key);
+		this.#rows.delete(key);
+		this.#changed.delete(key);
+	}
+}
+
+/** The Feed of watch. */
+export class RowFeed {
+	/** @type {Record<string, string[]>} */
+	#filter = {};
+	#table = new Table();
+
+	/** @param {api.WatchOptions} options */
+	constructor({ filter = {} }) {
+		demand(isObject(filter), 'filter must be an object, such as { state: "waiting" }');
+		for (const [name, given] of Object.entries(filter)) {
+			demand(rowAttributes.includes(name), `a watch cannot filter by "${name}", only by ${rowAttributes.join(", ")}`);
+			if (given === undefined) continue;
+			const values = Array.isArray(given) ? [...given] : [given];
+			demand(values.length > 0 && values.every((value) => typeof value === "string"), `filter.${name} must be a string or a non-empty list of strings`);
+			this.#filter[name] = values;
+		}
+	}
+
+	/** @param {number} heartbeat */
+	path(heartbeat) {
+		const query = new URLSearchParams({ watch: "1", heartbeat_ms: String(heartbeat) });
+		for (const [name, values] of Object.entries(this.#filter)) {
+			for (const value of values) query.append(name, value);
+		}
+		return `/sessions?${query}`;
+	}
+
+	/** A relay without watches ignores the parameter, and sends its list. @param {Headers} headers */
+	lackOf(headers) {
+		return headers.get("Content-Type")?.startsWith("application/json") ? noWatches() : undefined;
+	}
+
+	/**
+	 * A relay without watches ignores the frame (R306), and a snapshot may come after a later pong. So one that is too old
+	 * to confirm a heartbeat first gets an invalid watch: if it can watch, it refuses that before it answers a ping (R309).
+	 * @param {Connection} connection @returns {(message: Json, text: string) => Block | void}
+	 */
+	listen(connection) {
+		/** @type {"probing" | "asked" | "watching"} */
+		let state = "probing";
+		const ask = () => {
+			state = "asked";
+			connection.send(JSON.stringify({ type: "watch", id: "watch", filter: this.#filter }));
+		};
+		return (message, text) => {
+			const { type, code, capabilities } = message;
+			if (type === "hello" && capabilities?.experimental?.heartbeat_ms) return ask();
+			if (type === "hello") {
+				connection.send('{"type":"watch","filter":0}');
+				connection.ping();
+			}
+			if (state === "probing" && code === "invalid-filter") return ask();
+			if (state === "probing" && type === "pong") throw noWatches();
+			if (state !== "watching" && type === "error") throw refusalOf(message, "the watch");
+			if (type === "snapshot") state = "watching";
+			if (rowFrames.includes(type)) return { data: text };
+		};
+	}
+
+	/** @param {Block[]} blocks @param {() => void} onConnected */
+	take(blocks, onConnected) {
+		for (const { event: name, data } of blocks) {
+			if (name !== undefined || data === undefined) continue;
+			const frame = messageOf(data);
+			if (frame.type === "snapshot") onConnected();
+			this.#table.apply(frame);
+		}
+		const update = this.#table.takeUpdate();
+		return update ? [update] : [];
+	}
+}
