@@ -155,14 +155,14 @@ const isName = (value) => typeof value === "string" && value !== "";
 /** Reports whether a value is a name that UTF-8 can hold. @param {unknown} value @returns {value is string} */
 const isText = (value) => isName(value) && !/\p{Cs}/u.test(value);
 /** @param {string} text */
-const bytesOf = (text) => encoder.encode(text).length;
+const bytesOf = (text) => (/[\u0080-\uffff]/.test(text) ? encoder.encode(text).length : text.length);
 /** @param {unknown} value @returns {value is string} */
 const isID = (value) => isText(value) && bytesOf(value) <= 1024;
 /** @param {unknown} value */
 const isPositive = (value) => typeof value === "number" && value > 0;
 
-// Pages on plain HTTP have no crypto.randomUUID.
-const newID = () => hex(crypto.getRandomValues(new Uint32Array(4)));
+// Pages on plain HTTP have no crypto.randomUUID, which is several times as fast.
+const newID = () => crypto.randomUUID?.().replaceAll("-", "") ?? hex(crypto.getRandomValues(new Uint32Array(4)));
 
 /** Returns the object that a JSON text holds, if it holds one. @param {string} text @returns {Json | undefined} */
 function parse(text) {
@@ -425,11 +425,55 @@ class DataMeter {
 }
 
 /**
+ * Joins a tick's messages into one write, because a system call costs more than an event, here and in the relay.
+ * The first 16 KiB still leave at once: the program may block or exit before the tick ends.
+ */
+class Joiner {
+	#node;
+	#tcp;
+	#length = 0; // of this tick's messages
+	#isCorked = false;
+
+	/** @param {NodeJS.Process} node @param {import("node:net").Socket} tcp */
+	constructor(node, tcp) {
+		this.#node = node;
+		this.#tcp = tcp;
+	}
+
+	/** Prepares for a message that is sent next. @param {string} text */
+	expect(text) {
+		if (this.#length >= 16 << 10) this.start();
+		if (this.#isCorked) return;
+		if (this.#length === 0) this.#node.nextTick(() => this.#endTick());
+		this.#length += text.length;
+	}
+
+	/** Joins all messages until flush. */
+	start() {
+		if (this.#isCorked) return;
+		this.#isCorked = true;
+		this.#tcp.cork();
+	}
+
+	flush() {
+		if (!this.#isCorked) return;
+		this.#isCorked = false;
+		this.#tcp.uncork();
+	}
+
+	#endTick() {
+		this.#length = 0;
+		this.flush();
+	}
+}
+
+/**
  * @typedef {object} Link A WebSocket, and what differs between hosts.
  * @property {WebSocket} socket
  * @property {boolean} [isOpen] it fires no "open"
  * @property {() => void} hangUp
  * @property {() => number} [received] how many bytes of messages have arrived; only Node tells
+ * @property {Joiner} [joiner] only in Node, once the socket is open
  */
 
 let hasWarned = false;
@@ -515,15 +559,20 @@ function dialInProcess(node, url, headers, route) {
 	};
 	const requests = node.getBuiltinModule("node:diagnostics_channel").channel("undici:client:sendHeaders");
 	if (!("terminate" in socket)) requests.subscribe(identify);
-	// The handshake's response has been read by the time of "open", and no frame has. The meter runs before the message's handler.
 	const meter = new DataMeter();
-	socket.addEventListener?.("open", () => tcp?.prependListener("data", (chunk) => meter.add(chunk)));
 	const hangUp = () => {
 		requests.unsubscribe(identify);
 		socket.close(1000);
 		later(1000, terminate).unref?.();
 	};
-	return { socket, hangUp, received: () => meter.bytes };
+	/** @type {Link} */
+	const link = { socket, hangUp, received: () => meter.bytes };
+	socket.addEventListener?.("open", () => {
+		// The handshake's response has been read by now, and no frame has. The meter runs before the message's handler.
+		tcp?.prependListener("data", (chunk) => meter.add(chunk));
+		if (tcp?.cork) link.joiner = new Joiner(node, tcp);
+	});
+	return link;
 }
 
 // ---- connection.mjs
@@ -621,6 +670,7 @@ class Connection {
 	send(text) {
 		const { socket } = this.link;
 		if (socket.readyState > 1) return; // it is closing, and workerd would throw
+		this.link.joiner?.expect(text);
 		socket.send(text);
 	}
 
@@ -1722,6 +1772,7 @@ class Outbox {
 		this.#isSorted &&= !entry.goesAhead;
 		this.queue.push(entry);
 		this.#write();
+		if (entry.goesAhead) this.#connection?.link.joiner?.flush();
 	}
 
 	/** @param {Connection} connection @param {Entry[]} again confirmed events that the relay may have lost */
@@ -1737,7 +1788,7 @@ class Outbox {
 		this.#attachedAt = performance.now();
 		this.retry.denial = undefined;
 		if (this.queue.length === 0) this.#ping(); // only a pong ends the outage
-		this.#write();
+		this.#writeBacklog();
 	}
 
 	/** @param {unknown} why the connection has ended */
@@ -1772,6 +1823,14 @@ class Outbox {
 		if (entry.oversized < 3) return;
 		const detail = `its ${entry.size} bytes are too large for the relay or a proxy, which closes the connection with 1009`;
 		this.#settle(1, new Map([[entry.id, { code: "limit-exceeded", detail }]]));
+	}
+
+	/** No code of the program runs between these messages, so joining all of them delays none. */
+	#writeBacklog() {
+		const joiner = this.#connection?.link.joiner;
+		joiner?.start();
+		this.#write();
+		joiner?.flush();
 	}
 
 	#write() {
@@ -1854,7 +1913,7 @@ class Outbox {
 			this.#connection?.endStretch();
 		}
 		if (this.#needsPing) this.#endBatch();
-		this.#write();
+		this.#writeBacklog();
 	}
 
 	/** Tells the program that its events get through, but late (R4094). An outage has its own report. @param {Entry} entry just settled */
@@ -1901,7 +1960,7 @@ class Outbox {
 		this.retry.cause = cause;
 		this.#pause = later(this.retry.nextDelay(), () => {
 			this.#pause = undefined;
-			this.#write();
+			this.#writeBacklog();
 		});
 	}
 

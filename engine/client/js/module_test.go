@@ -99,3 +99,8 @@ func TestBunsLimitOfRequestsIsNamed(t *testing.T) {
 func TestAWatchYieldsOnceForEachRead(t *testing.T) {
 	runNode(t, "testdata/watch.mjs")
 }
+
+// Covers R2755.
+func TestNodeJoinsTheWritesOfABurst(t *testing.T) {
+	runNode(t, "testdata/joining.mjs")
+}

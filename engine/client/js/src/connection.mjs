@@ -102,6 +102,7 @@ export class Connection {
 	send(text) {
 		const { socket } = this.link;
 		if (socket.readyState > 1) return; // it is closing, and workerd would throw
+		this.link.joiner?.expect(text);
 		socket.send(text);
 	}
 

@@ -52,11 +52,55 @@ class DataMeter {
 }
 
 /**
+ * Joins a tick's messages into one write, because a system call costs more than an event, here and in the relay.
+ * The first 16 KiB still leave at once: the program may block or exit before the tick ends.
+ */
+class Joiner {
+	#node;
+	#tcp;
+	#length = 0; // of this tick's messages
+	#isCorked = false;
+
+	/** @param {NodeJS.Process} node @param {import("node:net").Socket} tcp */
+	constructor(node, tcp) {
+		this.#node = node;
+		this.#tcp = tcp;
+	}
+
+	/** Prepares for a message that is sent next. @param {string} text */
+	expect(text) {
+		if (this.#length >= 16 << 10) this.start();
+		if (this.#isCorked) return;
+		if (this.#length === 0) this.#node.nextTick(() => this.#endTick());
+		this.#length += text.length;
+	}
+
+	/** Joins all messages until flush. */
+	start() {
+		if (this.#isCorked) return;
+		this.#isCorked = true;
+		this.#tcp.cork();
+	}
+
+	flush() {
+		if (!this.#isCorked) return;
+		this.#isCorked = false;
+		this.#tcp.uncork();
+	}
+
+	#endTick() {
+		this.#length = 0;
+		this.flush();
+	}
+}
+
+/**
  * @typedef {object} Link A WebSocket, and what differs between hosts.
  * @property {WebSocket} socket
  * @property {boolean} [isOpen] it fires no "open"
  * @property {() => void} hangUp
  * @property {() => number} [received] how many bytes of messages have arrived; only Node tells
+ * @property {Joiner} [joiner] only in Node, once the socket is open
  */
 
 let hasWarned = false;
@@ -142,13 +186,18 @@ function dialInProcess(node, url, headers, route) {
 	};
 	const requests = node.getBuiltinModule("node:diagnostics_channel").channel("undici:client:sendHeaders");
 	if (!("terminate" in socket)) requests.subscribe(identify);
-	// The handshake's response has been read by the time of "open", and no frame has. The meter runs before the message's handler.
 	const meter = new DataMeter();
-	socket.addEventListener?.("open", () => tcp?.prependListener("data", (chunk) => meter.add(chunk)));
 	const hangUp = () => {
 		requests.unsubscribe(identify);
 		socket.close(1000);
 		later(1000, terminate).unref?.();
 	};
-	return { socket, hangUp, received: () => meter.bytes };
+	/** @type {Link} */
+	const link = { socket, hangUp, received: () => meter.bytes };
+	socket.addEventListener?.("open", () => {
+		// The handshake's response has been read by now, and no frame has. The meter runs before the message's handler.
+		tcp?.prependListener("data", (chunk) => meter.add(chunk));
+		if (tcp?.cork) link.joiner = new Joiner(node, tcp);
+	});
+	return link;
 }

@@ -123,6 +123,7 @@ export class Outbox {
 		this.#isSorted &&= !entry.goesAhead;
 		this.queue.push(entry);
 		this.#write();
+		if (entry.goesAhead) this.#connection?.link.joiner?.flush();
 	}
 
 	/** @param {Connection} connection @param {Entry[]} again confirmed events that the relay may have lost */
@@ -138,7 +139,7 @@ export class Outbox {
 		this.#attachedAt = performance.now();
 		this.retry.denial = undefined;
 		if (this.queue.length === 0) this.#ping(); // only a pong ends the outage
-		this.#write();
+		this.#writeBacklog();
 	}
 
 	/** @param {unknown} why the connection has ended */
@@ -173,6 +174,14 @@ export class Outbox {
 		if (entry.oversized < 3) return;
 		const detail = `its ${entry.size} bytes are too large for the relay or a proxy, which closes the connection with 1009`;
 		this.#settle(1, new Map([[entry.id, { code: "limit-exceeded", detail }]]));
+	}
+
+	/** No code of the program runs between these messages, so joining all of them delays none. */
+	#writeBacklog() {
+		const joiner = this.#connection?.link.joiner;
+		joiner?.start();
+		this.#write();
+		joiner?.flush();
 	}
 
 	#write() {
@@ -255,7 +264,7 @@ export class Outbox {
 			this.#connection?.endStretch();
 		}
 		if (this.#needsPing) this.#endBatch();
-		this.#write();
+		this.#writeBacklog();
 	}
 
 	/** Tells the program that its events get through, but late (R4094). An outage has its own report. @param {Entry} entry just settled */
@@ -302,7 +311,7 @@ export class Outbox {
 		this.retry.cause = cause;
 		this.#pause = later(this.retry.nextDelay(), () => {
 			this.#pause = undefined;
-			this.#write();
+			this.#writeBacklog();
 		});
 	}
 

@@ -14,14 +14,14 @@ export const isName = (value) => typeof value === "string" && value !== "";
 /** Reports whether a value is a name that UTF-8 can hold. @param {unknown} value @returns {value is string} */
 export const isText = (value) => isName(value) && !/\p{Cs}/u.test(value);
 /** @param {string} text */
-export const bytesOf = (text) => encoder.encode(text).length;
+export const bytesOf = (text) => (/[\u0080-\uffff]/.test(text) ? encoder.encode(text).length : text.length);
 /** @param {unknown} value @returns {value is string} */
 export const isID = (value) => isText(value) && bytesOf(value) <= 1024;
 /** @param {unknown} value */
 export const isPositive = (value) => typeof value === "number" && value > 0;
 
-// Pages on plain HTTP have no crypto.randomUUID.
-export const newID = () => hex(crypto.getRandomValues(new Uint32Array(4)));
+// Pages on plain HTTP have no crypto.randomUUID, which is several times as fast.
+export const newID = () => crypto.randomUUID?.().replaceAll("-", "") ?? hex(crypto.getRandomValues(new Uint32Array(4)));
 
 /** Returns the object that a JSON text holds, if it holds one. @param {string} text @returns {Json | undefined} */
 export function parse(text) {

@@ -1,0 +1,89 @@
+// Node writes a tick's first 16 KiB at once and joins the rest, until the tick ends or a question comes.
+
+import assert from "node:assert/strict";
+import { channel } from "node:diagnostics_channel";
+import { Writable } from "node:stream";
+import { setImmediate as turn } from "node:timers/promises";
+import { connect } from "../client.mjs";
+
+/** @type {string[][]} the types of the messages in each system call */
+const writes = [];
+let socket = /** @type {NodeSocket} */ ({});
+
+const tcp = new Writable({
+	objectMode: true,
+	writev(chunks, done) {
+		const types = chunks.map(({ chunk }) => JSON.parse(chunk).type);
+		writes.push(types);
+		for (const type of types) {
+			if (type === "hello") socket.answer({ type, capabilities: { experimental: { may: ["publish"] } } });
+			if (type === "ping") socket.answer({ type: "pong" });
+		}
+		done();
+	},
+});
+
+/** Shows its TCP connection as Node's does. */
+class NodeSocket extends EventTarget {
+	onopen = () => {};
+	/** @type {((message: {data: string}) => void) | undefined} */
+	onmessage;
+
+	/** @param {string} _ @param {{headers: object}} options */
+	constructor(_, { headers }) {
+		super();
+		socket = this;
+		setImmediate(() => {
+			channel("undici:client:sendHeaders").publish({ headers: JSON.stringify(headers), socket: tcp });
+			this.dispatchEvent(new Event("open"));
+			this.onopen();
+		});
+	}
+
+	/** @param {string} text */
+	send(text) {
+		tcp.write(text);
+	}
+
+	/** @param {object} frame */
+	answer(frame) {
+		setImmediate(() => this.onmessage?.({ data: JSON.stringify(frame) }));
+	}
+
+	close() {}
+}
+
+Object.assign(globalThis, { WebSocket: NodeSocket });
+performance.now = () => 0; // the window only grows
+
+const client = connect({ url: "http://127.0.0.1:1", token: "t" });
+const session = client.session("s");
+const type = "x.acme.step.logged";
+const written = () => writes.flat().filter((each) => each === type).length;
+
+/** Emits events of just over 4 KiB. @param {number} count */
+function emit(count) {
+	for (let i = 0; i < count; i++) session.emit(type, { text: "x".repeat(4096) });
+}
+
+emit(200);
+await client.flush();
+assert.ok(writes.length < 70, `a backlog takes ${writes.length} writes`);
+for (const ending of ["the tick", "a question", "an outcome"]) {
+	const withdrawal = new AbortController();
+	const ask = () => session.ask("Deploy?", { signal: withdrawal.signal }).catch(() => {});
+	if (ending === "an outcome") void ask();
+	await turn();
+	writes.length = 0;
+	emit(50);
+	assert.equal(written(), 4, ending);
+	if (ending === "the tick") await new Promise((resolve) => process.nextTick(resolve));
+	if (ending === "a question") void ask();
+	if (ending === "an outcome") withdrawal.abort();
+	assert.equal(written(), 50, ending);
+	assert.equal(writes.length, 5, ending);
+	withdrawal.abort();
+	await client.flush();
+}
+await client.close();
+console.log("passed");
