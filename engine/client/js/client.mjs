@@ -583,6 +583,8 @@ class Connection {
 	#end = deferred();
 	#disconnect = new Disconnect("the connection has ended");
 	#watchdog;
+	/** @type {Deadline | undefined} */
+	#failure;
 	#patience = 10_000;
 	/** @type {("caller" | "check")[]} who waits for each pong */
 	#pings = [];
@@ -656,6 +658,7 @@ class Connection {
 			forgetWake();
 			clearInterval(meter);
 			this.#watchdog.clear();
+			this.cancelFailure();
 			Object.assign(socket, { onopen: null, onmessage: null, onerror: null, onclose: null });
 			hangUp();
 		});
@@ -679,6 +682,16 @@ class Connection {
 		this.send(`{"type":"ping","t":${Date.now()}}`);
 		this.#pings.push(waiter);
 		if (this.#pings.length === 1) this.#watchdog.shorten(this.#limit());
+	}
+
+	/** Ends the conversation with an error, unless cancelFailure is called in time. @param {number} ms @param {Error} error */
+	failAfter(ms, error) {
+		this.cancelFailure();
+		this.#failure = new Deadline(ms, () => this.#end.reject(error));
+	}
+
+	cancelFailure() {
+		this.#failure?.clear();
 	}
 
 	endStretch() {
@@ -3503,28 +3516,22 @@ class RowFeed {
 	}
 
 	/**
-	 * A relay without watches ignores the frame (R306), and a snapshot may come after a later pong. So one that is too old
-	 * to confirm a heartbeat first gets an invalid watch: if it can watch, it refuses that before it answers a ping (R309).
+	 * A relay without watches ignores the frame (R306). Any that confirms a heartbeat has them, so its delay is no refusal.
 	 * @param {Connection} connection @returns {(message: Json, text: string) => Block | void}
 	 */
 	listen(connection) {
-		/** @type {"probing" | "asked" | "watching"} */
-		let state = "probing";
-		const ask = () => {
-			state = "asked";
-			connection.send(JSON.stringify({ type: "watch", id: "watch", filter: this.#filter }));
-		};
+		let isWatching = false;
 		return (message, text) => {
-			const { type, code, capabilities } = message;
-			if (type === "hello" && capabilities?.experimental?.heartbeat_ms) return ask();
+			const { type, capabilities } = message;
 			if (type === "hello") {
-				connection.send('{"type":"watch","filter":0}');
-				connection.ping();
+				connection.send(JSON.stringify({ type: "watch", id: "watch", filter: this.#filter }));
+				if (!capabilities?.experimental?.heartbeat_ms) connection.failAfter(connection.relay.timeout / 2, noWatches());
 			}
-			if (state === "probing" && code === "invalid-filter") return ask();
-			if (state === "probing" && type === "pong") throw noWatches();
-			if (state !== "watching" && type === "error") throw refusalOf(message, "the watch");
-			if (type === "snapshot") state = "watching";
+			if (type === "error" && !isWatching) throw refusalOf(message, "the watch");
+			if (type === "snapshot") {
+				isWatching = true;
+				connection.cancelFailure();
+			}
 			if (rowFrames.includes(type)) return { data: text };
 		};
 	}

@@ -15,6 +15,8 @@ export class Connection {
 	#end = deferred();
 	#disconnect = new Disconnect("the connection has ended");
 	#watchdog;
+	/** @type {Deadline | undefined} */
+	#failure;
 	#patience = 10_000;
 	/** @type {("caller" | "check")[]} who waits for each pong */
 	#pings = [];
@@ -88,6 +90,7 @@ export class Connection {
 			forgetWake();
 			clearInterval(meter);
 			this.#watchdog.clear();
+			this.cancelFailure();
 			Object.assign(socket, { onopen: null, onmessage: null, onerror: null, onclose: null });
 			hangUp();
 		});
@@ -111,6 +114,16 @@ export class Connection {
 		this.send(`{"type":"ping","t":${Date.now()}}`);
 		this.#pings.push(waiter);
 		if (this.#pings.length === 1) this.#watchdog.shorten(this.#limit());
+	}
+
+	/** Ends the conversation with an error, unless cancelFailure is called in time. @param {number} ms @param {Error} error */
+	failAfter(ms, error) {
+		this.cancelFailure();
+		this.#failure = new Deadline(ms, () => this.#end.reject(error));
+	}
+
+	cancelFailure() {
+		this.#failure?.clear();
 	}
 
 	endStretch() {

@@ -125,28 +125,22 @@ export class RowFeed {
 	}
 
 	/**
-	 * A relay without watches ignores the frame (R306), and a snapshot may come after a later pong. So one that is too old
-	 * to confirm a heartbeat first gets an invalid watch: if it can watch, it refuses that before it answers a ping (R309).
+	 * A relay without watches ignores the frame (R306). Any that confirms a heartbeat has them, so its delay is no refusal.
 	 * @param {Connection} connection @returns {(message: Json, text: string) => Block | void}
 	 */
 	listen(connection) {
-		/** @type {"probing" | "asked" | "watching"} */
-		let state = "probing";
-		const ask = () => {
-			state = "asked";
-			connection.send(JSON.stringify({ type: "watch", id: "watch", filter: this.#filter }));
-		};
+		let isWatching = false;
 		return (message, text) => {
-			const { type, code, capabilities } = message;
-			if (type === "hello" && capabilities?.experimental?.heartbeat_ms) return ask();
+			const { type, capabilities } = message;
 			if (type === "hello") {
-				connection.send('{"type":"watch","filter":0}');
-				connection.ping();
+				connection.send(JSON.stringify({ type: "watch", id: "watch", filter: this.#filter }));
+				if (!capabilities?.experimental?.heartbeat_ms) connection.failAfter(connection.relay.timeout / 2, noWatches());
 			}
-			if (state === "probing" && code === "invalid-filter") return ask();
-			if (state === "probing" && type === "pong") throw noWatches();
-			if (state !== "watching" && type === "error") throw refusalOf(message, "the watch");
-			if (type === "snapshot") state = "watching";
+			if (type === "error" && !isWatching) throw refusalOf(message, "the watch");
+			if (type === "snapshot") {
+				isWatching = true;
+				connection.cancelFailure();
+			}
 			if (rowFrames.includes(type)) return { data: text };
 		};
 	}

@@ -1,4 +1,4 @@
-// What a watch makes of each read, with both transports, and how it tells an old relay on a WebSocket.
+// What a watch makes of each read, with both transports.
 
 import assert from "node:assert/strict";
 import { setImmediate as turn } from "node:timers/promises";
@@ -6,10 +6,8 @@ import { connect } from "../client.mjs";
 
 /** @type {((...frames: object[]) => void) | undefined} sends one read on the latest connection */
 let say;
-let canWatch = true;
 
-/** A relay from before heartbeats were confirmed. */
-class OldSocket {
+class ScriptedSocket {
 	onopen = () => {};
 	/** @type {((message: {data: string}) => void) | undefined} */
 	onmessage;
@@ -20,12 +18,9 @@ class OldSocket {
 
 	/** @param {string} text */
 	send(text) {
-		const { type, filter } = JSON.parse(text);
+		const { type } = JSON.parse(text);
 		if (type === "hello") setImmediate(() => this.#say({ type: "hello" }));
-		if (type === "ping") setImmediate(() => this.#say({ type: "pong" }));
-		if (type !== "watch" || !canWatch) return;
-		if (typeof filter === "object") say = (...frames) => this.#say(...frames);
-		else setImmediate(() => this.#say({ type: "error", code: "invalid-filter" }));
+		if (type === "watch") say = (...frames) => this.#say(...frames);
 	}
 
 	/** @param {object[]} frames */
@@ -36,9 +31,8 @@ class OldSocket {
 	close() {}
 }
 
-Object.assign(globalThis, { WebSocket: OldSocket });
+Object.assign(globalThis, { WebSocket: ScriptedSocket });
 globalThis.fetch = async () => {
-	if (!canWatch) return Response.json({ sessions: [] });
 	const body = new ReadableStream({
 		start(stream) {
 			say = (...frames) => stream.enqueue(Buffer.from(frames.map((frame) => `data: ${JSON.stringify(frame)}\n\n`).join("")));
@@ -67,16 +61,12 @@ for (const transport of /** @type {const} */ (["sse", "websocket"])) {
 		assert.deepEqual([[...rows.keys()], rest], [keys, { changed: [], removed: [], outdated: "", ...expected }]);
 	};
 	say = undefined;
-	canWatch = true;
 	await check([[begin], [end]], [], {});
 	await check([[{ type: "ping" }, { type: "new", session: "x" }], [row("a"), blue, row("b"), row("a", 1)]], ["a", "blue/a", "b"], { changed: [row("a", 1), blue, row("b")] });
 	await check([[row("c"), gone("c"), gone("d")], [gone("a"), row("a", 2), row("b", 1), gone("b")]], ["blue/a", "a"], { changed: [row("a", 2)], removed: [row("b", 1)] });
 	await check([[row("e"), begin, row("f")], [{ ...begin, outdated: "why" }, row("a", 2)], [end]], ["a"], { changed: [row("a", 2)], removed: [blue], outdated: "why" });
 	await check([[gone("a")]], [], { removed: [row("a", 2)], outdated: "why" });
 	await updates.return();
-
-	canWatch = false;
-	await assert.rejects(client.watch({ transport }).next(), { kind: "refused", reason: "unsupported" });
 }
 for (const filter of [{ session: "s" }, { state: [] }, { agent: 1 }, { host: [null] }, "waiting", null]) {
 	await assert.rejects(client.watch({ filter: /** @type {any} */ (filter) }).next(), { kind: "usage" });
