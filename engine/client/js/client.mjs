@@ -286,7 +286,13 @@ function onAbort(signal, action) {
 	return () => signal?.removeEventListener("abort", action);
 }
 
-/** A time limit for the relay. A process that was itself busy or suspended first gets time to read what has arrived. */
+/** The time that a process gets after it was itself busy or suspended: enough to connect, or to read what has arrived. */
+const maxGrace = 10_000;
+
+/**
+ * A time limit for the relay. A late timer shows that the process did not run, and extends the limit.
+ * The last part has a timer of its own, so that a pause which ends at the limit shows too.
+ */
 class Deadline {
 	/** @type {Timer} */
 	#timer;
@@ -301,10 +307,20 @@ class Deadline {
 	/** @param {number} ms */
 	reset(ms) {
 		this.clear();
+		const lastPart = Math.min(ms / 2, maxGrace);
+		this.#due = performance.now() + ms;
+		this.#timer = later(ms - lastPart, () => {
+			const lateness = Math.max(performance.now() - (this.#due - lastPart), 0);
+			this.#finish(Math.min(lastPart + lateness, maxGrace));
+		});
+	}
+
+	/** @param {number} ms */
+	#finish(ms) {
 		this.#due = performance.now() + ms;
 		this.#timer = later(ms, () => {
 			const lateness = Math.max(performance.now() - this.#due, 1);
-			this.#timer = later(Math.min(lateness, 10_000), this.action);
+			this.#timer = later(Math.min(lateness, maxGrace), this.action);
 		});
 	}
 
@@ -596,6 +612,8 @@ class Connection {
 	#heartbeatAt = 0;
 	/** In milliseconds, as the hellos have taken. */
 	roundTrip = 0;
+	/** When the process last went on after a pause (R3342). */
+	wokenAt = 0;
 	/** Called when the WebSocket's handshake is complete. */
 	onOpen = () => {};
 
@@ -700,6 +718,7 @@ class Connection {
 	}
 
 	#check() {
+		this.wokenAt = performance.now();
 		if (!this.#isGreeted) return;
 		if (!this.#pings.includes("check")) this.ping("check");
 		this.#watchdog.shorten(3000);
@@ -1932,7 +1951,7 @@ class Outbox {
 	/** Tells the program that its events get through, but late (R4094). An outage has its own report. @param {Entry} entry just settled */
 	#noteWait(entry) {
 		const now = this.#progressAt;
-		const waited = now - Math.max(entry.queuedAt, this.#attachedAt);
+		const waited = now - Math.max(entry.queuedAt, this.#attachedAt, this.#connection?.wokenAt ?? 0);
 		if (waited <= 5000 || now - this.#slowedAt < 60_000) return;
 		this.#slowedAt = now;
 		const cause = this.#namedLimit || "the link or the relay takes them more slowly than they come";

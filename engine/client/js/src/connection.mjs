@@ -28,6 +28,8 @@ export class Connection {
 	#heartbeatAt = 0;
 	/** In milliseconds, as the hellos have taken. */
 	roundTrip = 0;
+	/** When the process last went on after a pause (R3342). */
+	wokenAt = 0;
 	/** Called when the WebSocket's handshake is complete. */
 	onOpen = () => {};
 
@@ -132,6 +134,7 @@ export class Connection {
 	}
 
 	#check() {
+		this.wokenAt = performance.now();
 		if (!this.#isGreeted) return;
 		if (!this.#pings.includes("check")) this.ping("check");
 		this.#watchdog.shorten(3000);

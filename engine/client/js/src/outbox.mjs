@@ -270,7 +270,7 @@ export class Outbox {
 	/** Tells the program that its events get through, but late (R4094). An outage has its own report. @param {Entry} entry just settled */
 	#noteWait(entry) {
 		const now = this.#progressAt;
-		const waited = now - Math.max(entry.queuedAt, this.#attachedAt);
+		const waited = now - Math.max(entry.queuedAt, this.#attachedAt, this.#connection?.wokenAt ?? 0);
 		if (waited <= 5000 || now - this.#slowedAt < 60_000) return;
 		this.#slowedAt = now;
 		const cause = this.#namedLimit || "the link or the relay takes them more slowly than they come";

@@ -18,7 +18,13 @@ export function onAbort(signal, action) {
 	return () => signal?.removeEventListener("abort", action);
 }
 
-/** A time limit for the relay. A process that was itself busy or suspended first gets time to read what has arrived. */
+/** The time that a process gets after it was itself busy or suspended: enough to connect, or to read what has arrived. */
+const maxGrace = 10_000;
+
+/**
+ * A time limit for the relay. A late timer shows that the process did not run, and extends the limit.
+ * The last part has a timer of its own, so that a pause which ends at the limit shows too.
+ */
 export class Deadline {
 	/** @type {Timer} */
 	#timer;
@@ -33,10 +39,20 @@ export class Deadline {
 	/** @param {number} ms */
 	reset(ms) {
 		this.clear();
+		const lastPart = Math.min(ms / 2, maxGrace);
+		this.#due = performance.now() + ms;
+		this.#timer = later(ms - lastPart, () => {
+			const lateness = Math.max(performance.now() - (this.#due - lastPart), 0);
+			this.#finish(Math.min(lastPart + lateness, maxGrace));
+		});
+	}
+
+	/** @param {number} ms */
+	#finish(ms) {
 		this.#due = performance.now() + ms;
 		this.#timer = later(ms, () => {
 			const lateness = Math.max(performance.now() - this.#due, 1);
-			this.#timer = later(Math.min(lateness, 10_000), this.action);
+			this.#timer = later(Math.min(lateness, maxGrace), this.action);
 		});
 	}
 

@@ -49,11 +49,17 @@ class HeldSocket {
 let now = 0;
 /** @type {Set<{due: number, action: () => void}>} */
 const timers = new Set();
+/** @type {Set<() => void>} they run only when a test says so */
+const intervals = new Set();
 performance.now = () => now;
+Date.now = () => Math.floor(1_800_000_000_000 + now);
 Object.assign(globalThis, {
 	WebSocket: HeldSocket,
-	setInterval: () => 0,
-	clearInterval() {},
+	setInterval(/** @type {() => void} */ action) {
+		intervals.add(action);
+		return action;
+	},
+	clearInterval: (/** @type {() => void} */ action) => intervals.delete(action),
 	clearTimeout: (/** @type {any} */ timer) => timers.delete(timer),
 	setTimeout(/** @type {() => void} */ action, /** @type {number} */ ms) {
 		const timer = { due: now + ms, action };
@@ -149,6 +155,21 @@ for (const perSecond of [2, 60]) {
 	}
 	await assert.rejects(asking, { kind: "timeout" });
 	await finish(client);
+}
+
+// A program that blocks for about its timeout does not blame the relay, which answers two seconds later.
+for (const blocked of [29_900, 30_100, 35_000]) {
+	/** @type {Error[]} */
+	const problems = [];
+	const client = await backlogged({ onProblem: (error) => problems.push(error) }, 0);
+	const flushing = client.flush();
+	advance(blocked);
+	for (const action of intervals) action();
+	for (let i = 0; i < 20; i++) advance(100);
+	socket.pong();
+	await flushing;
+	await finish(client);
+	assert.deepEqual(problems, []);
 }
 
 /** Returns the seconds of silence after which the client gives its socket up, once it has opened the next. */
