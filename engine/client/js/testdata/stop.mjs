@@ -17,7 +17,7 @@ class QuietSocket {
 }
 
 Object.assign(globalThis, { WebSocket: QuietSocket });
-globalThis.fetch = async (_, options) => {
+globalThis.fetch = async (/** @type {unknown} */ _, /** @type {RequestInit | undefined} */ options) => {
 	connections++;
 	options?.signal?.addEventListener("abort", () => connections--);
 	return new Response(new ReadableStream(), { headers: { "Content-Type": "text/event-stream" } });
