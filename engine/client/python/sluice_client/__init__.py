@@ -18,6 +18,7 @@ from ._listing import SessionList
 from ._question import Answer
 from ._replies import Replies, Reply
 from ._session import Session
+from ._watch import Update
 from ._writer import ReplyWriter
 
 __all__ = [
@@ -31,5 +32,6 @@ __all__ = [
     "Session",
     "SessionList",
     "SluiceError",
+    "Update",
     "connect",
 ]

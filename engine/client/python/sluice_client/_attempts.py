@@ -8,7 +8,7 @@ import time
 from ._errors import SluiceError, describe
 from ._http import StatusError
 from ._relay import Relay, TokenError
-from ._waiting import Backoff, sleep_unless_clock_jumps
+from ._waiting import Backoff, running_time, sleep_unless_clock_jumps
 
 _MAX_WAIT_SECONDS = 30  # whatever the relay or a proxy asks for
 
@@ -46,6 +46,10 @@ class Attempts:
             return SluiceError(*self._failure.args)
         return self._unreachable(otherwise or "it does not answer")
 
+    def has_failed(self) -> bool:
+        """Reports whether an attempt has failed since the last success."""
+        return self._failure is not None
+
     def is_revoked(self) -> bool:
         """Reports whether the token has been refused for the whole timeout (R3360)."""
         return self._is_refused() and self._refused_seconds >= self._relay.timeout
@@ -60,10 +64,9 @@ class Attempts:
     def note(self, error: Exception) -> None:
         """Records a failure, or raises SluiceError if no attempt could succeed."""
         self._relay.require_open()
-        now = time.monotonic()
         if self._is_refused():
-            self._refused_seconds += now - self._failed_at
-        self._failed_at = now
+            self._refused_seconds += running_time(self._failed_at)
+        self._failed_at = time.monotonic()
         self._failure = self._judge(error)
         if self._failure.kind not in self._reported:
             self._reported.add(self._failure.kind)

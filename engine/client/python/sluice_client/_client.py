@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import math
 from collections.abc import AsyncGenerator, Callable, Mapping
 from datetime import datetime
 from typing import Any, final
@@ -28,9 +30,11 @@ from ._inbox import Handler, Inbox
 from ._listing import SessionList, list_sessions
 from ._outbox import Outbox
 from ._publisher import publish
+from ._reader import Reading
 from ._relay import Relay
 from ._session import Session, check_type
 from ._sessions import Sessions
+from ._watch import RowFilter, Update, Watcher
 
 _QUICK_CLOSE_SECONDS = 5
 
@@ -45,6 +49,7 @@ def connect(
     max_pending: int = 8 << 20,
     timeout: float = 30,
     heartbeat: float = 5,
+    fail_when_full: bool = False,
 ) -> Client:
     """Returns a client, which opens its connections when it needs them.
 
@@ -64,6 +69,9 @@ def connect(
     max_pending bounds the bytes that the relay has not confirmed. A call fails after
     timeout seconds without progress. The relay sends a sign of life every heartbeat
     seconds, from 1 to 25, and the client reconnects after missing two.
+
+    While the queue is full, calls wait for room. With fail_when_full they fail at once
+    with "full", so that an outage does not stall the program. A reply's pipe still waits.
     """
     require(isinstance(agent, str) and agent, "agent must be a name")
     require(max_pending > 0, "max_pending must be positive")
@@ -74,7 +82,13 @@ def connect(
         require(callable(handler), f"the handler of {type} is not a function")
 
     relay = Relay(Access(url, token), agent, timeout, heartbeat, Reporter(on_problem))
-    return Client(relay, commands or {}, max_pending)
+    return Client(relay, commands or {}, max_pending, fail_when_full)
+
+
+def is_interrupt(error_type: object) -> bool:
+    """Reports whether an exception says that somebody wants the program to stop."""
+    interrupts = KeyboardInterrupt, asyncio.CancelledError
+    return isinstance(error_type, type) and issubclass(error_type, interrupts)
 
 
 @final
@@ -87,12 +101,16 @@ class Client:
     """
 
     def __init__(
-        self, relay: Relay, commands: Mapping[str, Handler], max_pending: int
+        self,
+        relay: Relay,
+        commands: Mapping[str, Handler],
+        max_pending: int,
+        fail_when_full: bool = False,
     ) -> None:
         self._relay = relay
         self._guard = relay.guard
         self._home = Home(self._publish, self._change_loop)
-        self._outbox = Outbox(relay, max_pending, self._home)
+        self._outbox = Outbox(relay, max_pending, self._home, fail_when_full)
         self._sessions: Sessions[Session] = Sessions(relay, self._outbox, Session)
         self._inbox = Inbox(self._sessions, commands)
 
@@ -103,7 +121,7 @@ class Client:
         if error_type is None:
             await self.close()
         else:
-            await self._close_quickly()
+            await self._close_quickly(is_interrupt(error_type))
 
     @guarded
     def session(
@@ -159,6 +177,7 @@ class Client:
         is_urgent = members["type"] in URGENT_TYPES
         await self._outbox.make_room(string(members, "session"), len(text), is_urgent)
         self._sessions.add_finished(members, text)
+        self._outbox.turns.queued()
 
     @guarded
     async def flush(self) -> None:
@@ -215,6 +234,7 @@ class Client:
         """Yields events and gaps after a cursor, which may be "now" or "start".
 
         It connects at the first item, and reads only as fast as the caller.
+        A read that is cancelled, as by a timeout, loses no item: read again to go on.
         delay is how many seconds routine events may wait in the relay.
         show_fleet sets each item's fleet, and keeps equal IDs in two fleets from
         counting as repeats. If the relay is too old for that, the error is
@@ -224,21 +244,40 @@ class Client:
         """
         self._relay.require_open()
         follower = Follower(self._relay, filter, cursor, delay, show_fleet, compress)
-        return follower.items()
+        return Reading(follower)
+
+    def watch(self, filter: RowFilter | None = None) -> AsyncGenerator[Update, None]:
+        """Yields the rows of all sessions, and again whenever some have changed.
+
+        filter tests state, agent, project, host and person, each against a string or a
+        list of them. It connects, reconnects and survives a cancelled read like follow.
+        """
+        self._relay.require_open()
+        return Reading(Watcher(self._relay, filter))
 
     async def close(self) -> None:
         """Ends replies and questions, flushes, and disconnects even if that fails."""
         await self._close(self._relay.timeout)
 
-    async def _close_quickly(self) -> None:
-        """Closes without delaying or hiding an exception that is under way."""
+    async def _close_quickly(self, is_interrupted: bool) -> None:
+        """Closes without hiding an exception that is under way.
+
+        It gives up after a short silence, or after a short time if it is interrupted.
+        """
+        patience = min(self._relay.timeout, _QUICK_CLOSE_SECONDS)
+        limit = _QUICK_CLOSE_SECONDS if is_interrupted else math.inf
         try:
-            await self._close(min(self._relay.timeout, _QUICK_CLOSE_SECONDS))
+            await self._close(patience, limit)
         except SluiceError as error:
             self._relay.report(error)
 
     @guarded
-    async def _close(self, patience: float) -> None:
+    def _give_up(self) -> None:
+        cause = f"stopped sending {_QUICK_CLOSE_SECONDS} s after an interrupt"
+        self._outbox.fail(SluiceError("unreachable", cause))
+
+    @guarded
+    async def _close(self, patience: float, limit: float = math.inf) -> None:
         sessions = self._sessions
         if sessions.is_closing:
             return
@@ -247,6 +286,7 @@ class Client:
             return
         self._home.enter(may_share=False)
         sessions.is_closing = True
+        timer = asyncio.get_running_loop().call_later(limit, self._give_up)
         try:
             sessions.withdraw_all(SluiceError("cancelled", "the client is closing"))
             await self._inbox.close(patience)
@@ -256,7 +296,13 @@ class Client:
             await self._outbox.flush(patience)
             while self._outbox:  # acknowledgements were repeated meanwhile
                 await self._outbox.flush(patience)
+        except asyncio.CancelledError:
+            if self._outbox:
+                loss = f"close was interrupted; {self._outbox.unconfirmed()}"
+                self._relay.report(SluiceError("unreachable", loss))
+            raise
         finally:
+            timer.cancel()
             self._outbox.fail(SluiceError("usage", "the client is closed"))
             self._home.cancel()
             await self._relay.close()

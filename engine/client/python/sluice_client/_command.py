@@ -52,7 +52,7 @@ class Delivery:
         """Returns the agent's control.accepted."""
         failure = None
         try:
-            await self._relay.within(self._timeout, self._deliver())
+            await self._relay.at_most(self._timeout, self._deliver())
         except TimeoutError:
             failure = self._refusal or self._attempts.error()
         except SluiceError as error:

@@ -76,10 +76,15 @@ def _integer(digits: str) -> float:
     return int(digits) if len(digits) < 640 else float(digits)
 
 
+_DECODER = json.JSONDecoder(parse_int=_integer)  # json.loads builds one for each call
+
+
 def decode(text: str | bytes) -> Event:
     """Returns the JSON object in a text, or an empty one if there is none."""
     try:
-        value = json.loads(text, parse_int=_integer)
+        if not isinstance(text, str):
+            text = text.decode(errors="surrogatepass").removeprefix("\ufeff")
+        value = _DECODER.decode(text)
     except (ValueError, RecursionError):
         return {}
     return value if isinstance(value, dict) else {}
@@ -113,8 +118,10 @@ def repeats_a_name(text: str | bytes) -> bool:
 
 def identity(event: Event, fleet: str = "") -> bytes:
     """Returns a key of fixed size that all copies of an event share."""
-    names = encode([fleet, string(event, "source"), string(event, "id")])
-    return hashlib.blake2b(names, digest_size=16).digest()
+    source = string(event, "source")
+    names = f"{len(fleet)} {len(source)} {fleet}{source}{string(event, 'id')}"
+    text = names.encode(errors="surrogatepass")
+    return hashlib.blake2b(text, digest_size=16).digest()
 
 
 def digest(data: Mapping[str, Any]) -> str:

@@ -33,6 +33,10 @@ class Home:
         """Reports whether the client has published in a parent of this process."""
         return self._task is not None and self._process != os.getpid()
 
+    def is_here(self) -> bool:
+        """Reports whether the publisher's task is on the caller's loop."""
+        return self._task is not None and is_current(self._task.get_loop())
+
     def check_process(self) -> None:
         if self.is_inherited():
             advice = "connect again after a fork"

@@ -11,6 +11,7 @@ from ._events import Event, decode, string
 from ._waiting import Progress
 
 _READ_BYTES = 64 << 10
+_CHUNK_HEAD = re.compile(rb"(?:\r\n)?([0-9A-Fa-f]+)[^\n]*\n")
 
 
 class StatusError(Exception):
@@ -60,22 +61,42 @@ class Body:
         self._reader = reader
         self._chunked = self.headers.get("transfer-encoding", "").lower() == "chunked"
         self._left = 0  # bytes of the current chunk
+        self._rest = b""  # the incomplete head of the next chunk
+        self._has_ended = False
 
     async def read(self) -> bytes:
-        """Returns the next bytes, or none at the end."""
+        """Returns the next bytes, or none at the end. A cancelled read loses nothing."""
         if not self._chunked:  # the request has asked to close the connection
             return await self._reader.read(_READ_BYTES)
-        if self._left == 0:
-            line = await self._reader.readline()
-            if line == b"\r\n":  # the end of the previous chunk
-                line = await self._reader.readline()
-            size = re.match(rb"[0-9A-Fa-f]+", line)
-            if not size:
+        while not self._has_ended:
+            is_damaged = self._rest.count(b"\n") > 1 or len(self._rest) > _READ_BYTES
+            data = b"" if is_damaged else await self._reader.read(_READ_BYTES)
+            if not data and self._left:
+                break
+            if not data:
                 raise ConnectionError("the response ended early")
-            self._left = int(size[0], 16)
-        data = await self._reader.read(min(self._left, _READ_BYTES))
-        self._left -= len(data)
-        return data
+            if text := self._join_chunks(self._rest + data):
+                return text
+        return b""
+
+    def _join_chunks(self, data: bytes) -> bytes:
+        """Returns the text of all chunks in data. The relay makes one for each event."""
+        pieces = []
+        at = 0
+        while at < len(data) and not self._has_ended:
+            if self._left == 0:
+                head = _CHUNK_HEAD.match(data, at)
+                if not head:
+                    break
+                at = head.end()
+                self._left = int(head[1], 16)
+                self._has_ended = self._left == 0
+            piece = data[at : at + self._left]
+            pieces.append(piece)
+            at += len(piece)
+            self._left -= len(piece)
+        self._rest = data[at:]
+        return b"".join(pieces)
 
     def fail(self, error: Exception) -> None:
         """Makes the current or the next read raise an error."""

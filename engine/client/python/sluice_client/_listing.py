@@ -47,7 +47,7 @@ async def list_sessions(
         progress = Progress()
         reading = _read_page(relay, attempts, progress, "/sessions?" + urlencode(query))
         try:
-            page = await relay.while_advancing(progress, reading)
+            page = await relay.within(relay.timeout, reading, progress)
         except TimeoutError:
             raise attempts.error() from None
         sessions += page["sessions"]

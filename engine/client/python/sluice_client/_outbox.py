@@ -7,6 +7,7 @@ import time
 from collections import OrderedDict, deque
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 from ._attempts import Attempts
 from ._backlog import URGENT_TYPES, Backlog, Entry
@@ -14,11 +15,12 @@ from ._errors import Report, SluiceError, require
 from ._events import encode
 from ._home import Home
 from ._relay import Relay
-from ._waiting import Progress, Signal
+from ._turns import Turns
+from ._waiting import Progress, Signal, running_time, step
 
 RELEASE = "release"
 _MAX_EVENT_BYTES = 1 << 20  # what every relay takes on a socket (R332)
-_MIN_EVENT_BYTES = 256  # stands for the cost of an entry
+MIN_EVENT_BYTES = 256  # stands for the cost of an entry
 _RESERVE_BYTES = 1 << 20  # for acknowledgements, questions and their outcomes
 
 
@@ -38,12 +40,16 @@ class _Refusals:
 class Outbox:
     """A bounded queue. In each session, the written events precede the unwritten."""
 
-    def __init__(self, relay: Relay, max_bytes: int, home: Home) -> None:
+    def __init__(
+        self, relay: Relay, max_bytes: int, home: Home, fails_when_full: bool
+    ) -> None:
         self.unwritten = Backlog()
         self.written: deque[Entry] = deque()  # on the current connection
         # Open questions, which each connection repeats, and whom to tell of a refusal.
         self.held: dict[Entry, Report] = {}
         self.home = home
+        self.turns = Turns(home)
+        self.fails_when_full = fails_when_full
         self.guard = relay.guard
         self.attempts = Attempts(relay)
         self.progress = Progress()  # of the next confirmation
@@ -87,25 +93,49 @@ class Outbox:
     def may_pass_a_release(self) -> bool:
         return self._releases > 0 and bool(self.unwritten.urgent)
 
-    async def make_room(self, session: str, size: int, is_urgent: bool = False) -> None:
-        """Returns when an event fits. Call add before the next await."""
+    def has_room(self, size: int) -> bool:
+        """Reports whether events could be added now. Any thread may ask for this hint."""
+        is_open = not (self.is_sealed or self.failure or self._in_line)
+        return is_open and self._bytes + size <= self._max_bytes
+
+    async def make_room(
+        self, session: str, size: int, is_urgent: bool = False, must_wait: bool = False
+    ) -> None:
+        """Returns when an event fits. Call add before the next await.
+
+        must_wait overrides fails_when_full.
+        """
         require(not self.is_sealed, "the client is closed")
         limit = self.max_event_bytes
         if size > limit:
             message = f"the event has {size} bytes, and the limit is {limit}"
             raise SluiceError("usage", message)
         self.home.enter()
-        room = max(self._max_bytes - max(size, _MIN_EVENT_BYTES), 0)
+        room = max(self._max_bytes - max(size, MIN_EVENT_BYTES), 0)
         # A question does not wait for other sessions, and leaves half of the reserve.
         may_pass = is_urgent and session not in self._in_line
         fits = may_pass and self._bytes <= room + _RESERVE_BYTES // 2
+        if not fits and not self._is_due_to_yield():
+            fits = self._bytes <= room and not self._in_line
         fits = fits or await self._wait_in_line(session, room)
+        if not fits and must_wait and self.fails_when_full:
+            # It waits outside the line, where it would hold up calls that must not wait.
+            fits = await self.until(lambda: self._bytes <= room, time.monotonic())
         self.check()
         if not fits:
-            cause = self.outage()
-            raise SluiceError(
-                "full", f"the queue is full: {self.unconfirmed()}; {cause}"
-            )
+            self.turns.note_call()
+            raise self.full()
+
+    def full(self) -> SluiceError:
+        """Returns the error of a call that has found no room."""
+        message = f"the queue is full: {self.unconfirmed()}"
+        if self.fails_when_full and not (self.obstacle or self.attempts.has_failed()):
+            return SluiceError("full", message)  # the relay may be well
+        return SluiceError("full", f"{message}; {self.outage()}")
+
+    def _is_due_to_yield(self) -> bool:
+        """Reports whether many calls, or slow ones, are starving the socket."""
+        return self._added % 256 == 255 or self.turns.is_overdue()
 
     async def _wait_in_line(self, session: str, room: int) -> bool:
         """Reports whether the queue has shrunk to room bytes, after all earlier calls."""
@@ -113,10 +143,12 @@ class Outbox:
         self._in_line[session] = self._in_line.get(session, 0) + 1
         try:
             async with self._turn():
-                if self._added % 256 == 255:  # many emits must not starve the socket
+                if self.turns.is_overdue():
+                    await self.turns.give()
+                elif self._is_due_to_yield():
                     await asyncio.sleep(0)
-                if self._bytes <= room:
-                    return True
+                if self._bytes <= room or self.fails_when_full:
+                    return self._bytes <= room
                 return await self.until(lambda: self._bytes <= room, since)
         finally:
             if others := self._in_line.pop(session) - 1:
@@ -145,7 +177,7 @@ class Outbox:
         follows_urgent = type == RELEASE and session in self.unwritten.urgent
         is_urgent = follows_urgent or type in URGENT_TYPES
         entry = Entry(self._added, session, id, type, text, is_urgent, time.monotonic())
-        self._bytes += max(len(text), _MIN_EVENT_BYTES)
+        self._bytes += max(len(text), MIN_EVENT_BYTES)
         self._pending[entry] = None
         self.unwritten.append(entry)
         self.writable.notify()
@@ -176,7 +208,7 @@ class Outbox:
             if not entry.queued:
                 entry.queued = True
                 entry.is_repeated = True
-                self._bytes += max(len(entry.text), _MIN_EVENT_BYTES)
+                self._bytes += max(len(entry.text), MIN_EVENT_BYTES)
                 self.unwritten.put_back(entry)
 
     def settle(self) -> Entry:
@@ -186,7 +218,7 @@ class Outbox:
         if entry.type == RELEASE:
             self._releases -= 1
         self.obstacle = ""
-        self._bytes -= max(len(entry.text), _MIN_EVENT_BYTES)
+        self._bytes -= max(len(entry.text), MIN_EVENT_BYTES)
         self._pending.pop(entry, None)
         self.progress.complete()
         self._changed.notify()
@@ -226,13 +258,13 @@ class Outbox:
         patience = patience or self._relay.timeout
         while not done():
             self.check()
-            left = max(since, self.progress.at) + patience - time.monotonic()
+            left = patience - running_time(max(since, self.progress.at))
             if left <= 0:
                 return False
             self.waiting += 1
             self.writable.notify()
             try:
-                await self.home.wait(self._changed, left)
+                await step(partial(self.home.wait, self._changed), left)
             finally:
                 self.waiting -= 1
         return True

@@ -66,12 +66,15 @@ async def publish(
     try:
         while not outbox.home.is_inherited():
             try:
+                outbox.turns.set_opening(not outbox.attempts.has_failed())
                 token = await relay.token(publishing=True)
                 opening = relay.socket(token, "emitter", capabilities(), "publish")
                 async with opening as socket:
+                    outbox.turns.set_opening(False)
                     connection = _Connection(relay, outbox, socket, retry)
                     await connection.run(token, receive, withdraw_questions)
             except Exception as error:
+                outbox.turns.set_opening(False)
                 outbox.attempts.note(error)
                 if outbox.attempts.is_revoked():
                     withdraw_questions(outbox.outage())
@@ -116,7 +119,7 @@ class _Batch:
 
 
 class _Connection:
-    """One socket. Only _write sends, so that reading never waits for it (R730)."""
+    """One socket. Only _write waits to send, so that reading never does (R730)."""
 
     def __init__(
         self, relay: Relay, outbox: Outbox, socket: Socket, retry: _RetryState
@@ -240,11 +243,24 @@ class _Connection:
     async def _write(self) -> None:
         with suppress(ConnectionClosed):  # the reader finds out why
             while not self._outbox.home.is_inherited():
+                self._outbox.turns.note_writer()
                 messages, wait = self._next_messages()
                 if messages:
                     await self._socket.send(*messages)
                 elif wait > 0:
-                    await self._outbox.writable.wait(wait)
+                    await self._idle(wait)
+
+    async def _idle(self, seconds: float) -> None:
+        """Waits for work. Callers may write meanwhile, and then wake the writer."""
+        self._outbox.turns.write = self._write_now
+        try:
+            await self._outbox.writable.wait(seconds)
+        finally:
+            self._outbox.turns.write = None
+
+    def _write_now(self) -> None:
+        messages, _ = self._next_messages()
+        self._socket.send_now(*messages)
 
     def _next_messages(self) -> tuple[list[bytes], float]:
         """Returns the messages for one write, or else how long to wait for any."""

@@ -19,7 +19,16 @@ from ._events import HOST, Event, child, decode, encode, string
 from ._guard import Guard
 from ._http import Body, StatusError, read_head
 from ._tcp import has_succeeded
-from ._waiting import ClockJumped, Progress, call_on, is_current, watch
+from ._waiting import (
+    ClockJumped,
+    Progress,
+    any_of,
+    call_on,
+    is_current,
+    running_time,
+    step,
+    watch,
+)
 from ._wire import Wire
 
 T = TypeVar("T")
@@ -70,6 +79,11 @@ class Socket:
     async def send(self, *texts: bytes) -> None:
         self.written += sum(map(len, texts))
         await self._connection.send_all(texts)
+
+    def send_now(self, *texts: bytes) -> None:
+        """Is like send, but does not wait for room, and does not report a close."""
+        self.written += sum(map(len, texts))
+        self._connection.write_all(texts)
 
     async def receive(self) -> str | bytes:
         text = await self._connection.recv()
@@ -132,29 +146,30 @@ class Relay:
         ours = [wait for wait in waits if is_current(wait.get_loop())]
         await asyncio.gather(*ours, return_exceptions=True)
 
-    async def within(self, seconds: float, work: Awaitable[T]) -> T:
-        """Awaits work until the time has passed or the client closes.
+    async def within(
+        self, seconds: float, work: Awaitable[T], progress: Progress | None = None
+    ) -> T:
+        """Awaits work until the loop has run for a time, or the client closes.
 
-        Unlike asyncio.wait_for before Python 3.12, it never loses a cancellation.
+        The time starts again with each progress. Unlike asyncio.wait_for before
+        Python 3.12, it never loses a cancellation.
         """
+        progress = progress or Progress()
+        with self.running(work) as task:
+            while not task.done() and (left := seconds - running_time(progress.at)) > 0:
+                await step(any_of([task]), left)
+            return self._result_of(task, seconds)
+
+    async def at_most(self, seconds: float, work: Awaitable[T]) -> T:
+        """Is like within, but also counts the time in which the loop does not run."""
         with self.running(work) as task:
             await asyncio.wait([task], timeout=seconds)
             return self._result_of(task, seconds)
 
-    async def while_advancing(self, progress: Progress, work: Awaitable[T]) -> T:
-        """Is like within for the client's timeout, counted from the last progress."""
-        with self.running(work) as task:
-            while not task.done():
-                left = progress.at + self.timeout - time.monotonic()
-                if left <= 0:
-                    break
-                await asyncio.wait([task], timeout=left)
-            return self._result_of(task, self.timeout)
-
-    async def _handshake(self, step: Awaitable[T]) -> T:
+    async def _handshake(self, work: Awaitable[T]) -> T:
         """Awaits a step that shows no progress, more patiently after each timeout."""
         try:
-            return await self.within(self._opening_seconds, step)
+            return await self.within(self._opening_seconds, work)
         except TimeoutError:
             self._become_patient()
             raise
@@ -176,16 +191,21 @@ class Relay:
             self.require_open()
         return task.result()
 
+    def start(self, work: Awaitable[T]) -> asyncio.Future[T]:
+        """Runs work until it is cancelled or the client closes."""
+        task = asyncio.ensure_future(work)
+        self._waits.add(task)
+        task.add_done_callback(self._forget)
+        return task
+
     @contextmanager
     def running(self, work: Awaitable[T]) -> Iterator[asyncio.Future[T]]:
         """Runs work until the block ends or the client closes."""
-        task = asyncio.ensure_future(work)
-        self._waits.add(task)
+        task = self.start(work)
         try:
             self.require_open()
             yield task
         finally:
-            task.add_done_callback(self._forget)
             task.cancel()
 
     def _forget(self, task: asyncio.Future[Any]) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ._asking import Asking
+from ._attributes import Attributes
 from ._backlog import Entry
 from ._base_session import BaseSession
 from ._errors import SluiceError, require
@@ -16,7 +17,7 @@ from ._sessions import Sessions
 from ._writer import ReplyWriter
 
 _MAX_QUESTIONS = 32
-_POSITION_BYTES = 72  # room for epoch, seq and sluiceexclusive, which are added last
+POSITION_BYTES = 72  # room for epoch, seq and sluiceexclusive, which are added last
 
 
 def check_type(type: object) -> None:
@@ -44,11 +45,27 @@ class Session(BaseSession):
         attributes are further members of the envelope, such as run or capture.
         Nothing is redacted, so capture is "full" by default if there is data.
         """
+        event, text = self._draft(type, data, attributes)
+        return await self._emit(event, text)
+
+    def _draft(
+        self, type: str, data: Mapping[str, Any] | None, attributes: Attributes
+    ) -> tuple[Event, bytes]:
+        """Checks and encodes an event. It changes nothing, so it needs no guard."""
         self._sessions.relay.require_open()
         check_type(type)
         event = self._new_event(type, data, attributes)
-        text = encode(event)
-        await self._sessions.outbox.make_room(self._name, len(text) + _POSITION_BYTES)
+        return event, encode(event)
+
+    async def _emit(self, event: Event, text: bytes) -> str:
+        outbox = self._sessions.outbox
+        await outbox.make_room(self._name, len(text) + POSITION_BYTES)
+        self._queue(event, text)
+        outbox.turns.queued()
+        return str(event["id"])
+
+    def _queue(self, event: Event, text: bytes) -> None:
+        type = event["type"]
         self._has_emitted = self._epoch is not None
         if not self._is_released and not type.startswith("control."):
             self._sessions.resume(self)
@@ -59,7 +76,6 @@ class Session(BaseSession):
         if type == "session.ended":
             self._has_ended = True
             self._sessions.release(self)
-        return str(event["id"])
 
     @guarded
     def reply(
@@ -79,6 +95,8 @@ class Session(BaseSession):
         require(not self._is_released, "the session was released")
         self._sessions.outbox.home.check_process()
         outbox, writers = self._sessions.outbox, self._sessions.writers
+        if outbox.fails_when_full and not outbox.has_reserve():
+            raise outbox.full()  # its end will not wait for room (R3450)
         return ReplyWriter(self, outbox, writers, id or new_id(), join, attributes)
 
     @guarded
@@ -136,7 +154,7 @@ class Session(BaseSession):
                 attributes[name] = value
         event = self._new_event("attention.requested", question.data, attributes)
         encoded = encode(event)
-        size = len(encoded) + _POSITION_BYTES
+        size = len(encoded) + POSITION_BYTES
         await sessions.outbox.make_room(self._name, size, is_urgent=True)
         if sessions.is_closing:
             raise SluiceError("cancelled", "the client is closing")

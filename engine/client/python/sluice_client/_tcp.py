@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Any, final
 
 from ._errors import describe
+from ._waiting import any_of, running_time, step
 
 _STAGGER_SECONDS = 0.25  # RFC 8305, section 5
 
@@ -57,11 +58,11 @@ class Race:
             self.winner = self.winner or next(filter(_result_of, self.attempts), None)
             if self.winner:
                 return self.winner.result()
-            left = self._started_at + seconds - time.monotonic()
+            left = seconds - running_time(self._started_at)
             if is_over() or left <= 0:
                 return None
             running = [attempt for attempt in self.attempts if not attempt.done()]
-            await asyncio.wait(running, timeout=left, return_when="FIRST_COMPLETED")
+            await step(any_of(running), left)
 
 
 def has_succeeded(task: asyncio.Task[Any]) -> bool:

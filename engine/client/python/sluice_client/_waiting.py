@@ -3,8 +3,10 @@
 import asyncio
 import math
 import random
+import threading
 import time
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -12,6 +14,61 @@ from typing import Any
 _TICK_SECONDS = 1
 _JUMP_SECONDS = 3
 _GRACE_SECONDS = 0.1
+_STEP_SECONDS = 0.25  # of a time limit; at most this much of a stall goes unnoticed
+_STALL_SECONDS = 0.1  # a wait that ends later than this was held up
+_MAX_STALLS = 256
+
+
+class _Stalls(threading.local):
+    """The last times in which this thread's loop did not run, as its waits saw them."""
+
+    def __init__(self) -> None:
+        self._spans: deque[tuple[float, float]] = deque(maxlen=_MAX_STALLS)
+
+    def note(self, due: float) -> None:
+        """Notes the end of a wait that should have ended by due."""
+        now = time.monotonic()
+        start = max(due, self._spans[-1][1]) if self._spans else due
+        if now - start > _STALL_SECONDS:
+            self._spans.append((start, now))
+
+    def seconds_since(self, moment: float) -> float:
+        seconds = 0.0
+        for start, end in reversed(self._spans):
+            if end <= moment:
+                break
+            seconds += end - max(start, moment)
+        return seconds
+
+
+_stalls = _Stalls()
+
+
+def running_time(since: float) -> float:
+    """Returns the seconds since a monotonic time, less the stalls that step has seen."""
+    return time.monotonic() - since - _stalls.seconds_since(since)
+
+
+async def step(
+    wait: Callable[[float], Awaitable[object]],
+    seconds: float,
+    longest: float = _STEP_SECONDS,
+) -> None:
+    """Waits for a part of a time limit, and notes if the loop was blocked meanwhile."""
+    if seconds < math.inf:
+        seconds = min(seconds, longest)
+    due = time.monotonic() + seconds
+    await wait(seconds)
+    _stalls.note(due)
+
+
+def any_of(
+    work: Collection[asyncio.Future[Any]],
+) -> Callable[[float], Awaitable[object]]:
+    """Returns a wait for step that ends when some of the work is done."""
+    return lambda limit: asyncio.wait(
+        work, timeout=limit, return_when=asyncio.FIRST_COMPLETED
+    )
 
 
 def is_current(loop: asyncio.AbstractEventLoop) -> bool:
@@ -84,26 +141,42 @@ class ClockJumped(Exception):
 
 
 async def watch(work: asyncio.Future[Any], deadline: Callable[[], float]) -> None:
-    """Waits until work is done or a moving deadline has passed. Raises ClockJumped."""
+    """Waits until work is done or a moving deadline has passed. Raises ClockJumped.
+
+    Time in which the loop does not run postpones the deadline.
+    """
+    end = deadline()
+    set_at = time.monotonic()  # or up to one step earlier than end was set
     while not work.done():
-        left = deadline() - time.monotonic()
+        began = time.monotonic()
+        left = end - set_at - running_time(set_at)
         # A process that was busy must read what has arrived before it gives up.
-        step = min(left, _TICK_SECONDS) if left > 0 else _GRACE_SECONDS
-        expected = time.time() + step  # the monotonic clock may stand still in sleep
-        await asyncio.wait([work], timeout=step)
+        seconds = min(left, _TICK_SECONDS) if left > 0 else _GRACE_SECONDS
+        expected = time.time() + seconds  # the monotonic clock may stand still in sleep
+        await step(any_of([work]), seconds, _TICK_SECONDS)
         if not work.done() and abs(time.time() - expected) > _JUMP_SECONDS:
             raise ClockJumped("the clock has jumped")
-        if left <= 0 and deadline() <= time.monotonic():
+        if deadline() != end:
+            end = deadline()
+            set_at = began
+        elif left <= 0:
             return
+
+
+async def tick(seconds: float) -> None:
+    """Sleeps for a time, but for a second at most. Raises ClockJumped."""
+    seconds = min(seconds, _TICK_SECONDS)
+    expected = time.time() + seconds
+    await step(asyncio.sleep, seconds, _TICK_SECONDS)
+    if abs(time.time() - expected) > _JUMP_SECONDS:
+        raise ClockJumped("the clock has jumped")
 
 
 async def sleep_unless_clock_jumps(seconds: float) -> None:
     end = time.monotonic() + seconds
-    while (step := min(end - time.monotonic(), _TICK_SECONDS)) > 0:
-        expected = time.time() + step
-        await asyncio.sleep(step)
-        if abs(time.time() - expected) > _JUMP_SECONDS:
-            return
+    with suppress(ClockJumped):
+        while (left := end - time.monotonic()) > 0:
+            await tick(left)
 
 
 class Backoff:

@@ -37,15 +37,17 @@ class Wire(ClientConnection):
             self.heard_at = time.monotonic()
         super().process_event(event)
 
-    async def send_all(self, texts: Sequence[bytes]) -> None:
-        """Sends text messages with at most two writes."""
-        if len(texts) > 1 and self.state is State.OPEN:
-            for text in texts[:-1]:
+    def write_all(self, texts: Sequence[bytes]) -> None:
+        """Sends text messages with one write, unless the connection is closing."""
+        if texts and self.state is State.OPEN:
+            for text in texts:
                 self.protocol.send_text(text)
             self.transport.write(b"".join(self.protocol.data_to_send()))
-        await self.send(
-            texts[-1], text=True
-        )  # this waits for room, and reports a close
+
+    async def send_all(self, texts: Sequence[bytes]) -> None:
+        """Sends text messages with at most two writes."""
+        self.write_all(texts[:-1])
+        await self.send(texts[-1], text=True)  # waits for room, and reports a close
 
     def unsent_bytes(self) -> int:
         """Returns how many written bytes the peer has not taken, as far as is known."""

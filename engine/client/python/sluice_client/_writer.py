@@ -80,20 +80,12 @@ class ReplyWriter:
         """The subject of the reply's events."""
         return self._id
 
-    @guarded
     async def write(self, text: str) -> None:
         """Appends text. Waits while the queue is full, and takes nothing if it fails.
 
         After an abort, the error is "cancelled".
         """
-        require(isinstance(text, str), "a piece must be a string")
-        self._require_open()
-        size = len(self._waiting) + len(text.encode(errors="replace"))
-        size = min(size, self._outbox.max_event_bytes)
-        await self._outbox.make_room(self._session.name, size)
-        self._require_open()
-        self._session._resume()
-        self._append(self._decoder.decode(text.encode("utf-16-le", "surrogatepass")))
+        await self._write(text, must_wait=False)
 
     async def end(self) -> None:
         """Publishes the whole text. Does nothing after end or an abort."""
@@ -107,7 +99,25 @@ class ReplyWriter:
         """Writes all pieces and ends the reply. An exception aborts it."""
         async with self:
             async for text in pieces:
-                await self.write(text)
+                await self._write(text, must_wait=True)
+
+    @guarded
+    async def _write(self, text: str, must_wait: bool) -> None:
+        require(isinstance(text, str), "a piece must be a string")
+        self._require_open()
+        size = len(self._waiting) + len(text.encode(errors="replace"))
+        size = min(size, self._outbox.max_event_bytes)
+        await self._outbox.make_room(self._session.name, size, must_wait=must_wait)
+        self._require_open()
+        self._take(text)
+        self._outbox.turns.queued()
+
+    def _take(self, text: str) -> None:
+        """Appends text, unless another thread has just ended the reply."""
+        if self._is_open:
+            self._session._resume()
+            pairs = text.encode("utf-16-le", "surrogatepass")
+            self._append(self._decoder.decode(pairs))
 
     def _require_open(self) -> None:
         if self._is_aborted:
@@ -155,7 +165,7 @@ class ReplyWriter:
         # nothing else would bound the replies without any.
         if self._is_open:
             self._outbox.home.enter()
-        if self._is_open and self._pieces == 0:
+        if self._is_open and self._pieces == 0 and not self._outbox.fails_when_full:
             try:
                 await self._outbox.make_room(self._session.name, 0)
             except BaseException:
@@ -164,6 +174,7 @@ class ReplyWriter:
         if self._is_open:
             self._send_whole(aborted)
             self._outbox.check()
+            self._outbox.turns.queued()
 
     def _send_whole(self, aborted: bool) -> None:
         self._append(self._decoder.decode(b"", final=True))

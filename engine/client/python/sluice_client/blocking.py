@@ -10,8 +10,8 @@ on_problem must neither block nor call the client, but it may be a coroutine fun
 Its event loop starts with the first call. So a client that was only connected before
 a fork works in each child, and one that was used fails there with "usage".
 
-Close the client. If the program exits first, it tries for 5 seconds to deliver
-what is left.
+Close the client. If the program exits first, it delivers what is left, and gives up
+after 5 seconds without progress. After KeyboardInterrupt it tries for 5 seconds in all.
 """
 
 from __future__ import annotations
@@ -20,12 +20,11 @@ import asyncio
 import atexit
 import contextvars
 import inspect
-import os
 import sys
 import threading
 import weakref
 from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping, Sequence
-from concurrent.futures import CancelledError, Future
+from concurrent.futures import Future
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
@@ -34,18 +33,24 @@ from typing import Any, TypeVar, final
 import sluice_client as _async
 
 from ._attributes import Attributes
+from ._client import is_interrupt
 from ._errors import SluiceError, require
-from ._follow import Item
+from ._follow import Follower, Item
 from ._inbox import BaseCommand
 from ._listing import SessionList
+from ._loop import Loop
 from ._question import Answer
+from ._reader import Reader
+from ._session import POSITION_BYTES
+from ._sessions import RUN_ENDS
+from ._watch import RowFilter, Update, Watcher
 
 __all__ = ["Client", "Command", "ReplyWriter", "Session", "connect"]
 
 _T = TypeVar("_T")
 
-# These versions start no thread once the main one has ended, as in atexit.
-_NEEDS_THREAD_EARLY = (3, 12) <= sys.version_info < (3, 12, 3)
+# These end replies or a session, which the caller's next call must find done.
+_ENDINGS = frozenset(("session.ended", *RUN_ENDS))
 
 
 def connect(
@@ -58,6 +63,7 @@ def connect(
     max_pending: int = 8 << 20,
     timeout: float = 30,
     heartbeat: float = 5,
+    fail_when_full: bool = False,
 ) -> Client:
     """Returns a client, which opens its connections when it needs them."""
     handlers = dict(commands or {})
@@ -81,6 +87,7 @@ def connect(
         max_pending=max_pending,
         timeout=timeout,
         heartbeat=heartbeat,
+        fail_when_full=fail_when_full,
     )
     client = Client(inner)
     return client
@@ -112,119 +119,11 @@ def _on_thread(function: Callable[[], _T]) -> Awaitable[_T]:
     return asyncio.wrap_future(result)
 
 
-class _Loop:
-    """An event loop on a thread of its own, which the first work starts.
-
-    Where that may be too late to start a thread, an idle one waits for the work.
-    """
-
-    def __init__(self) -> None:
-        self.is_stopped = False
-        self._process = 0  # of the first work
-        self._lock = threading.RLock()  # no work arrives after the stop
-        self._stop = asyncio.Event()
-        self._thread: threading.Thread | None = None
-        self._thread_process = 0
-        self._wake = threading.Event()  # ends the thread's wait for the first work
-        self._started: Future[asyncio.AbstractEventLoop] = Future()
-        if _NEEDS_THREAD_EARLY:
-            _early_loops.add(self)
-            self.start_idle_thread()
-
-    def start_idle_thread(self) -> None:
-        if not self._process and not self.is_stopped:
-            with suppress(RuntimeError):  # the first call tries again, and raises it
-                self._start_thread()
-
-    def is_inherited(self) -> bool:
-        """Reports whether the thread runs in a parent of this process."""
-        return self._process not in (0, os.getpid())
-
-    def start(self, work: Callable[[], Awaitable[_T]]) -> Future[_T]:
-        async def run() -> _T:
-            return await work()
-
-        message = "the client was used in the parent: connect again after a fork"
-        require(not self.is_inherited(), message)
-        self._process = os.getpid()  # first, because a child may inherit the lock held
-        with self._lock:
-            require(not self.is_stopped, "the client is closed")
-            if not self._started.done():
-                self._start_thread()
-                self._wake.set()
-            loop = self._started.result()
-            return asyncio.run_coroutine_threadsafe(run(), loop)
-
-    def _start_thread(self) -> None:
-        """Starts the thread, unless this process has it."""
-        if self._thread_process == os.getpid():
-            return
-        self._wake = threading.Event()
-        thread = threading.Thread(target=self._run, name="sluice_client", daemon=True)
-        thread.start()
-        self._thread = thread
-        self._thread_process = os.getpid()
-
-    def _run(self) -> None:
-        async def serve() -> None:
-            self._started.set_result(asyncio.get_running_loop())
-            await self._stop.wait()
-
-        self._wake.wait()
-        if self.is_stopped:
-            return
-        try:
-            asyncio.run(serve())
-        except RuntimeError:
-            # To clean up, asyncio starts a thread, which it may not get at the exit.
-            if not self.is_stopped:
-                raise
-
-    def call(self, work: Callable[[], Awaitable[_T]]) -> _T:
-        elsewhere = threading.current_thread() is not self._thread
-        require(elsewhere, "on_problem cannot call the client")
-        result = self.start(work)
-        try:
-            return result.result()
-        except CancelledError:
-            raise SluiceError("usage", "the client is closed") from None
-        finally:
-            result.cancel()  # after KeyboardInterrupt, this withdraws a question
-
-    def stop_if_unused(self) -> bool:
-        """Reports whether there was no work, and then accepts none."""
-        with self._lock:
-            if self._wake.is_set():
-                return False
-            self.is_stopped = True
-            self._wake.set()
-            return True
-
-    def stop(self) -> None:
-        with self._lock:
-            self.is_stopped = True
-            self._started.result().call_soon_threadsafe(self._stop.set)
-        if self._thread:
-            self._thread.join(1)  # a name lookup cannot be interrupted
-
-
-_early_loops: weakref.WeakSet[_Loop] = weakref.WeakSet()
-
-
-def _restart_idle_threads() -> None:
-    for loop in _early_loops:
-        loop.start_idle_thread()
-
-
-if hasattr(os, "register_at_fork"):  # Windows has no fork
-    os.register_at_fork(after_in_child=_restart_idle_threads)
-
-
 @final
 class ReplyWriter:
     """Writes one message. "with" ends it, or aborts it after an exception."""
 
-    def __init__(self, loop: _Loop, inner: _async.ReplyWriter) -> None:
+    def __init__(self, loop: Loop, inner: _async.ReplyWriter) -> None:
         self._loop = loop
         self._inner = inner
 
@@ -244,7 +143,7 @@ class ReplyWriter:
 
     def write(self, text: str) -> None:
         """Appends text. Blocks while the queue is full."""
-        self._loop.call(lambda: self._inner.write(text))
+        self._write(text, must_wait=False)
 
     def end(self) -> None:
         """Publishes the whole text. Does nothing after end or an abort."""
@@ -260,13 +159,22 @@ class ReplyWriter:
         """Writes all pieces and ends the reply. An exception aborts it."""
         with self:
             for text in pieces:
-                self.write(text)
+                self._write(text, must_wait=True)
+
+    def _write(self, text: str, must_wait: bool) -> None:
+        inner = self._inner
+        if isinstance(text, str) and inner._is_open:
+            size = len(text.encode(errors="replace"))
+            queue = partial(inner._take, text)
+            if self._loop.hand_over(queue, size, len(inner._waiting)):
+                return
+        self._loop.call(lambda: inner._write(text, must_wait))
 
 
 class Session:
     """Publishes the events of one session. Get it from Client.session."""
 
-    def __init__(self, loop: _Loop, inner: _async.Session) -> None:
+    def __init__(self, loop: Loop, inner: _async.Session) -> None:
         self._loop = loop
         self._inner = inner
 
@@ -281,7 +189,13 @@ class Session:
         **attributes: str | int | bool,
     ) -> str:
         """Queues an event and returns its id. Blocks while the queue is full."""
-        return self._loop.call(lambda: self._inner.emit(type, data, **attributes))
+        inner = self._inner
+        event, text = inner._draft(type, data, attributes)
+        queue = partial(inner._queue, event, text)
+        size = len(text) + POSITION_BYTES
+        if type not in _ENDINGS and self._loop.hand_over(queue, size):
+            return str(event["id"])
+        return self._loop.call(lambda: inner._guard.run(inner._emit(event, text)))
 
     def reply(
         self,
@@ -343,11 +257,11 @@ class Client:
 
     def __init__(self, inner: _async.Client) -> None:
         self._inner = inner
-        self._loop = _Loop()
+        self._loop = Loop(inner._outbox)
         self._closing = threading.Lock()  # taken for good by the first close
         self._sessions: weakref.WeakValueDictionary[_async.Session, Session]
         self._sessions = weakref.WeakValueDictionary()
-        atexit.register(self._close_quickly)
+        atexit.register(self._close_at_exit)
 
     def __enter__(self) -> Client:
         return self
@@ -356,7 +270,7 @@ class Client:
         if error_type is None:
             self.close()
         else:
-            self._close_quickly()
+            self._close_quickly(error_type)
 
     def session(
         self,
@@ -424,37 +338,50 @@ class Client:
     ) -> Generator[Item, None, None]:
         """Yields events and gaps after a cursor, which may be "now" or "start"."""
         require(not self._loop.is_stopped, "the client is closed")
-        items = self._inner.follow(
-            filter, cursor=cursor, delay=delay, show_fleet=show_fleet, compress=compress
-        )
+        relay = self._inner._relay
+        relay.require_open()
+        return self._read(Follower(relay, filter, cursor, delay, show_fleet, compress))
 
-        def read() -> Generator[Item, None, None]:
-            try:
-                while item := self._loop.call(lambda: anext(items, None)):
+    def watch(self, filter: RowFilter | None = None) -> Generator[Update, None, None]:
+        """Yields the rows of all sessions, and again whenever some have changed."""
+        require(not self._loop.is_stopped, "the client is closed")
+        relay = self._inner._relay
+        relay.require_open()
+        return self._read(Watcher(relay, filter))
+
+    def _read(self, reader: Reader[_T]) -> Generator[_T, None, None]:
+        try:
+            while item := self._loop.call(reader.read):
+                yield item
+                # What has arrived with it needs no change of threads.
+                while not self._loop.is_inherited() and (item := reader.take()):
                     yield item
-            except SluiceError:
-                if not self._loop.is_stopped:
-                    raise
-            finally:
-                # The garbage collector may run this on any thread: do not wait.
-                with suppress(SluiceError):
-                    self._loop.start(items.aclose)
-
-        return read()
+        except SluiceError:
+            if not self._loop.is_stopped:
+                raise
+        finally:
+            # The garbage collector may run this on any thread: do not wait.
+            with suppress(SluiceError):
+                self._loop.start(reader.close)
 
     def close(self) -> None:
         """Ends replies and questions, flushes, and disconnects even if that fails."""
         self._close(self._inner.close)
 
-    def _close_quickly(self) -> None:
-        self._close(self._inner._close_quickly)
+    def _close_at_exit(self) -> None:
+        # Python notes the exception that ends a program. At a prompt, none does.
+        is_prompt = hasattr(sys, "ps1")
+        self._close_quickly(None if is_prompt else getattr(sys, "last_type", None))
+
+    def _close_quickly(self, error_type: object) -> None:
+        self._close(partial(self._inner._close_quickly, is_interrupt(error_type)))
 
     def _close(self, close: Callable[[], Awaitable[None]]) -> None:
         if self._loop.is_inherited():
             return
         if not self._closing.acquire(blocking=False):
             return
-        atexit.unregister(self._close_quickly)
+        atexit.unregister(self._close_at_exit)
         if self._loop.stop_if_unused():
             return
         try:

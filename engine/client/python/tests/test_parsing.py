@@ -13,8 +13,8 @@ from email.utils import formatdate
 from sluice_client import SluiceError
 from sluice_client._access import _login_in, expiry_of, normal_address
 from sluice_client._events import decode, digest
-from sluice_client._follow import Blocks
 from sluice_client._http import StatusError, read_head
+from sluice_client._stream import Blocks
 
 
 def mutations(text: bytes) -> list[bytes]:

@@ -32,7 +32,7 @@ def on_thread(work):
 
 # Any Python then behaves as 3.12.2 does, once at_exit's function runs.
 NO_THREADS_AT_EXIT = """
-blocking._NEEDS_THREAD_EARLY = True
+sys.modules["sluice_client._loop"]._NEEDS_THREAD_EARLY = True
 
 def refuse(thread):
     raise RuntimeError("can't create new thread at interpreter shutdown")

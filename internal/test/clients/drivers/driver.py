@@ -25,6 +25,7 @@ from sluice_client import (
     Reply,
     SessionList,
     SluiceError,
+    Update,
     blocking,
 )
 
@@ -83,6 +84,7 @@ def connect_options(request: Request, handler: object) -> dict[str, Any]:
     found = options(
         request, "url", "token", "agent", "max_pending", "timeout", "heartbeat"
     )
+    found |= options(request, "fail_when_full")
     if path := request.get("token_from"):
         found["token"] = lambda: Path(path).read_text().strip()
     found["commands"] = dict.fromkeys(request.get("commands") or (), handler)
@@ -141,7 +143,9 @@ def announce(command: sluice_client.Command | blocking.Command) -> dict[str, Any
     return command.event.get("data") or {}
 
 
-def plain(value: Answer | Item | Reply | SessionList) -> dict[str, Any]:
+def plain(value: Answer | Item | Reply | SessionList | Update) -> dict[str, Any]:
+    if isinstance(value, Update):
+        return {**vars(value), "rows": list(value.rows.values())}
     return {name: member for name, member in vars(value).items() if member is not None}
 
 
@@ -156,7 +160,7 @@ class AsyncDriver:
     def __init__(self) -> None:
         self.handles: dict[str, sluice_client.Session] = {}
         self.writers: dict[str, sluice_client.ReplyWriter] = {}
-        self.items: AsyncGenerator[Item, None] | None = None
+        self.items: AsyncGenerator[Item | Update, None] | None = None
         self.tasks: dict[int, asyncio.Task[Any] | None] = {}
         self.loop = asyncio.new_event_loop()
         threading.Thread(target=self.loop.run_forever, daemon=True).start()
@@ -235,6 +239,10 @@ class AsyncDriver:
                     await self.items.aclose()
                 given = options(request, *FOLLOW_OPTIONS)
                 self.items = self.client.follow(**given)
+            case "watch":
+                if self.items:
+                    await self.items.aclose()
+                self.items = self.client.watch(**options(request, "filter"))
             case "memory":
                 return live_blocks()
             case "next" if self.items:
@@ -255,7 +263,7 @@ class BlockingDriver:
     def __init__(self) -> None:
         self.handles: dict[str, blocking.Session] = {}
         self.writers: dict[str, blocking.ReplyWriter] = {}
-        self.items: Generator[Item, None, None] | None = None
+        self.items: Generator[Item | Update, None, None] | None = None
 
     def start(self, request: Request) -> None:
         threading.Thread(target=self.serve, args=[request], daemon=True).start()
@@ -325,6 +333,10 @@ class BlockingDriver:
                     self.items.close()
                 given = options(request, *FOLLOW_OPTIONS)
                 self.items = self.client.follow(**given)
+            case "watch":
+                if self.items:
+                    self.items.close()
+                self.items = self.client.watch(**options(request, "filter"))
             case "memory":
                 return live_blocks()
             case "next" if self.items:

@@ -1,0 +1,76 @@
+"""Keeps events flowing while the program blocks its event loop between calls.
+
+A call yields before it queues its event, so a cancelled call has queued nothing.
+Afterwards it writes to the socket itself, which needs no await.
+"""
+
+import asyncio
+import time
+from collections.abc import Callable
+
+from ._home import Home
+from ._waiting import Signal
+
+_PAUSE_SECONDS = 0.05
+_TURNS = 3  # to receive a pong, to read it, and to write what it has made room for
+_OPENING_SECONDS = 0.25
+_EARLY_WRITES = 8  # covers the end of one step and the start of the next, but no burst
+
+
+class Turns:
+    """When the publisher last ran, and how callers stand in for it."""
+
+    def __init__(self, home: Home) -> None:
+        self.write: Callable[[], None] | None = None  # set while the writer is idle
+        self._home = home
+        self._is_opening = False
+        self._opened = Signal()
+        self._held_since: float | None = None  # the first call in the loop's last turn
+        self._written_at = 0.0
+        self._early_writes = 0  # that are left
+
+    def set_opening(self, is_opening: bool) -> None:
+        """Notes whether a connection is being opened, and no outage is known."""
+        self._is_opening = is_opening
+        self._opened.notify()
+
+    def note_writer(self) -> None:
+        """Notes that the writer has a turn."""
+        self._written_at = time.monotonic()
+
+    def is_overdue(self) -> bool:
+        """Reports whether the caller has kept the publisher's loop from running."""
+        if self._held_since is None or not self._home.is_here():
+            return False
+        return time.monotonic() - self._held_since >= _PAUSE_SECONDS
+
+    async def give(self) -> None:
+        """Lets the publisher catch up."""
+        self._held_since = None
+        for _ in range(_TURNS):
+            await asyncio.sleep(0)
+        if self._is_opening:  # a handshake would not survive long pauses in its steps
+            await self._opened.wait(_OPENING_SECONDS)
+        self._early_writes = _EARLY_WRITES
+
+    def note_call(self) -> None:
+        """Starts to measure for how long the caller keeps the loop from running."""
+        if self._held_since is None and self._home.is_here():
+            self._held_since = time.monotonic()
+            asyncio.get_running_loop().call_soon(self._note_turn)
+
+    def queued(self) -> None:
+        """Writes the first events after a pause at once, as the caller may block next."""
+        if not self._home.is_here():
+            return
+        self.note_call()
+        now = time.monotonic()
+        if now - self._written_at >= _PAUSE_SECONDS:
+            self._written_at = now
+            self._early_writes = _EARLY_WRITES
+        if self._early_writes > 0 and self.write:
+            self._early_writes -= 1
+            self.write()
+
+    def _note_turn(self) -> None:
+        self._held_since = None

@@ -1,0 +1,155 @@
+"""Tests blocked loops, full queues and interrupts. They need SLUICE_URL and AEP_TOKEN."""
+
+import asyncio
+import os
+import time
+import unittest
+from collections.abc import AsyncIterator
+from contextlib import suppress
+from unittest.mock import patch
+
+from test_flow import confirm_next, let_tasks_run
+
+from sluice_client import Client, SluiceError, blocking, connect
+from sluice_client._loop import Loop
+from sluice_client._waiting import watch
+
+
+def setUpModule() -> None:
+    # The default address may be a relay that somebody is using.
+    if not os.environ.get("SLUICE_URL"):
+        raise RuntimeError("set SLUICE_URL to a relay that these tests may publish to")
+
+
+def block(seconds: float) -> None:
+    time.sleep(seconds)
+
+
+class Unconnected(unittest.IsolatedAsyncioTestCase):
+    """Its clients publish nothing. The tests confirm their events."""
+
+    def setUp(self) -> None:
+        publishing = patch.object(Client, "_publish")
+        publishing.start()
+        self.addCleanup(publishing.stop)
+
+    async def test_a_blocked_loop_does_not_count_as_silence(self) -> None:  # R4092
+        client = connect(timeout=30)
+        await client.session().emit("progress.status")
+        work: asyncio.Future[None] = asyncio.Future()
+        silent_at = time.monotonic() + 30
+        waits = [
+            asyncio.create_task(client.flush()),
+            asyncio.create_task(client._relay.within(30, work)),
+            asyncio.create_task(watch(work, lambda: silent_at)),
+        ]
+        never: asyncio.Future[None] = asyncio.Future()
+        command = asyncio.create_task(client._relay.at_most(30, never))
+        await let_tasks_run()
+        monotonic = time.monotonic
+        with (
+            patch("time.monotonic", lambda: monotonic() + 35),
+            patch("sluice_client._waiting._stalls._spans", []),
+        ):
+            with self.assertRaises(TimeoutError):
+                await command
+            await asyncio.sleep(0.15)
+            self.assertFalse(any(wait.done() for wait in waits))
+            confirm_next(client._outbox)
+            work.set_result(None)
+            await asyncio.gather(*waits)
+
+    async def test_a_call_that_is_cancelled_as_it_yields_queues_nothing(self) -> None:
+        client = connect()
+        session = client.session()
+
+        async def agent() -> None:
+            await session.emit("tool.requested")
+            block(0.06)
+            asyncio.get_running_loop().call_soon(task.cancel)
+            await session.emit("tool.completed")
+
+        task = asyncio.create_task(agent())
+        with self.assertRaises(asyncio.CancelledError):
+            await task
+        self.assertEqual(len(client._outbox), 1)
+
+    async def test_only_a_pipe_waits_if_a_full_queue_fails(self) -> None:  # R2754
+        client = connect(max_pending=2000, timeout=3600, fail_when_full=True)
+        session = client.session()
+
+        async def pieces() -> AsyncIterator[str]:
+            yield "x" * 1000
+
+        with suppress(SluiceError):
+            while True:
+                await session.emit("progress.status")
+        piping = asyncio.create_task(session.reply().pipe(pieces()))
+        await let_tasks_run()
+        reply = session.reply()
+        for call in (session.emit("progress.status"), reply.write("x" * 1000)):
+            with self.assertRaisesRegex(SluiceError, "the queue is full"):
+                await call
+        await reply.end()
+        self.assertFalse(piping.done())
+        while client._outbox:
+            confirm_next(client._outbox)
+        await piping
+
+    @patch("sluice_client._client._QUICK_CLOSE_SECONDS", 0.05)
+    async def test_only_an_interrupt_ends_a_close_that_advances(self) -> None:  # R4092
+        for error in (KeyboardInterrupt, asyncio.CancelledError, ValueError):
+            problems: list[SluiceError] = []
+            client = connect(on_problem=problems.append)
+            await client.session().emit("progress.status")
+            client._outbox.progress.at += 3600
+            closing = asyncio.create_task(client.__aexit__(error))
+            if error is ValueError:
+                await asyncio.sleep(0.1)
+                confirm_next(client._outbox)
+            await closing
+            has_lost = "1 event is not confirmed" in "".join(map(str, problems))
+            self.assertEqual(has_lost, error is not ValueError, error)
+
+
+class Connected(unittest.IsolatedAsyncioTestCase):
+    async def test_events_leave_before_a_blocking_step(self) -> None:  # R2755
+        async with connect() as client:
+            session = client.session()
+            await session.emit("session.started")
+            await client.flush()
+            for _ in range(3):
+                block(0.06)
+                await session.emit("tool.completed")
+                await session.emit("tool.requested")
+                self.assertEqual(len(client._outbox.unwritten), 0)
+
+
+class Blocking(unittest.TestCase):
+    def test_emit_and_write_keep_their_order_without_waiting(self) -> None:
+        with blocking.connect() as client:
+            session = client.session()
+            reply = session.reply(run="r")
+            with patch.object(Loop, "call", side_effect=AssertionError):
+                for _ in range(50):
+                    reply.write("word")
+                    session.emit("progress.status")
+            session.emit("run.finished", run="r")
+            with self.assertRaisesRegex(SluiceError, "aborted"):
+                reply.write("late")
+            items = client.follow({"session": session.name}, cursor="start")
+            for type in ["x.sluice.message.delta", "progress.status"] * 50:
+                self.assertEqual((next(items).event or {})["type"], type)
+
+    def test_events_on_their_way_to_the_queue_take_room(self) -> None:  # R2754
+        with patch.object(Client, "_publish"):
+            client = blocking.connect(max_pending=10_000, fail_when_full=True)
+            session = client.session()
+            with self.assertRaisesRegex(SluiceError, "the queue is full"):
+                while True:
+                    session.emit("progress.status")
+        outbox = client._inner._outbox
+        self.assertLessEqual(outbox._bytes, 10_000)
+        while outbox:
+            confirm_next(outbox)
+        client.close()
