@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 from collections.abc import AsyncGenerator, Generator, Iterator
-from contextlib import contextmanager
+from contextlib import aclosing, contextmanager
 from datetime import datetime
 from itertools import count, islice
 from pathlib import Path
@@ -130,6 +130,19 @@ async def async_source(request: Request) -> AsyncGenerator[str, None]:
         yield piece
 
 
+def updates(client: blocking.Client, request: Request) -> Generator[Update, None, None]:
+    """Watches from the first read on, where the suite expects an invalid filter to fail."""
+    yield from client.watch(request.get("filter"))
+
+
+async def async_updates(
+    client: sluice_client.Client, request: Request
+) -> AsyncGenerator[Update, None]:
+    async with aclosing(client.watch(request.get("filter"))) as watch:
+        async for update in watch:
+            yield update
+
+
 def assemble(items: list[dict[str, Any]]) -> list[dict[str, Any]]:
     replies = Replies()
     changes = (replies.add(Item(i.get("event"), i.get("gap"), "")) for i in items)
@@ -206,7 +219,7 @@ class AsyncDriver:
                 self.writers[writer.id] = writer
                 return writer.id
             case "write":
-                for piece in request["pieces"]:
+                for piece in request["pieces"] or ():
                     await self.writers[request["id"]].write(piece)
             case "end" if request.get("aborted"):
                 await self.writers[request["id"]].abort()
@@ -242,7 +255,7 @@ class AsyncDriver:
             case "watch":
                 if self.items:
                     await self.items.aclose()
-                self.items = self.client.watch(**options(request, "filter"))
+                self.items = async_updates(self.client, request)
             case "memory":
                 return live_blocks()
             case "next" if self.items:
@@ -303,7 +316,7 @@ class BlockingDriver:
                 self.writers[writer.id] = writer
                 return writer.id
             case "write":
-                for piece in request["pieces"]:
+                for piece in request["pieces"] or ():
                     self.writers[request["id"]].write(piece)
             case "end" if request.get("aborted"):
                 self.writers[request["id"]].abort()
@@ -336,7 +349,7 @@ class BlockingDriver:
             case "watch":
                 if self.items:
                     self.items.close()
-                self.items = self.client.watch(**options(request, "filter"))
+                self.items = updates(self.client, request)
             case "memory":
                 return live_blocks()
             case "next" if self.items:
