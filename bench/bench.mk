@@ -28,9 +28,12 @@ bench-distance: build peers ## measure slow disks, a distant NATS and far links 
 bench-age: build nats-peer ## measure a full history beside an empty one, a cold file and an idle relay (4 minutes)
 	bin/sluicebench age $(COMMON) --rounds $(ROUNDS)
 
+# Puts Node 22 and Python on a command's PATH, as far as they can be installed.
+WITH_RUNTIMES = $$(for script in .ci/node .ci/python; do $$script true >&2 && echo $$script; done)
+
 .PHONY: bench-users
-bench-users: build peers ## measure a quiet relay and large events, with the settings of init and up (3 minutes)
-	bin/sluicebench users $(COMMON) --rounds $(ROUNDS)
+bench-users: build peers peer-clients ## measure a quiet relay, large events and the clients, with the settings of init and up (6 minutes)
+	$(WITH_RUNTIMES) bin/sluicebench users $(COMMON) --rounds $(ROUNDS)
 
 .PHONY: bench-short-return
 bench-short-return: build peers
@@ -120,6 +123,18 @@ peers: bun nats-peer ## install NATS, Centrifugo and Bun in bin/peers (Bun needs
 	$(GO) version -m '$(PEERS)/centrifugo' 2>/dev/null | grep -q 'centrifugo/v6[[:space:]]$(CENTRIFUGO_VERSION)[[:space:]]' || \
 		GOBIN='$(abspath $(PEERS))' $(GO) install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO_VERSION) || echo 'could not install Centrifugo'
 
+# .ci/check-js reads this line. The peer's client for Go is in go.mod.
+PEER_CLIENTS_JS := @nats-io/transport-node@3.4.0 @nats-io/jetstream@3.4.0 centrifuge@5.7.4
+NATS_PY_VERSION := 2.15.0
+
+.PHONY: peer-clients
+peer-clients:
+	npm install --prefix '$(PEERS)/clients' --no-save --ignore-scripts --no-audit --no-fund --loglevel=error $(PEER_CLIENTS_JS) || \
+		echo "could not install the peers' clients for Node"
+	test -d '$(PEERS)/clients/python/nats_py-$(NATS_PY_VERSION).dist-info' || \
+		.ci/python python3 -m pip install -q --retries 1 --upgrade --target '$(PEERS)/clients/python' nats-py==$(NATS_PY_VERSION) || \
+		echo 'could not install nats-py'
+
 .PHONY: peer-settings
 peer-settings:
 	mkdir -p '$(PEERS)' && cp bench/rivals/peers/* '$(PEERS)'
@@ -169,7 +184,7 @@ bench-quick: build rivals ## check that the benchmark suite runs; ignore its fig
 	bin/sluicebench latency --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench distance --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench age --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
-	bin/sluicebench users --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+	$(WITH_RUNTIMES) bin/sluicebench users --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench fleet --quick --only '*' --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench return --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'

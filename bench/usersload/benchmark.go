@@ -14,18 +14,22 @@ import (
 // Users is the benchmark's options.
 type Users struct {
 	Relay, Base string   // the paths of the relay, and of a second build or ""
-	Only        []string // names of rows and of servers; without any of a kind, all run
+	Only        []string // names of rows or their group, and of servers; without any of a kind, all run
+	BaseTree    string   // a checkout whose clients are measured beside the working directory's, or ""
 
-	rounds   int
-	step     time.Duration // of a row without large events
-	audience int           // subscribers of a large event
-	large    int           // large events in a step
+	rounds       int
+	step         time.Duration // of a row without large events
+	audience     int           // subscribers of a large event
+	large        int           // large events in a step
+	clientRounds int
+	maxBurst     int             // events
+	built        map[string]bool // the paths of the Go programs that this run has compiled
 }
 
 // The usual sizes, and those of a smoke test.
 var (
-	Standard = Users{rounds: 2, step: 3 * time.Second, audience: 1000, large: 3}
-	Quick    = Users{rounds: 1, step: 300 * time.Millisecond, audience: 20, large: 1}
+	Standard = Users{rounds: 2, step: 3 * time.Second, audience: 1000, large: 3, clientRounds: 3, maxBurst: 25_000}
+	Quick    = Users{rounds: 1, step: 300 * time.Millisecond, audience: 20, large: 1, clientRounds: 1, maxBurst: 1200}
 )
 
 var (
@@ -33,7 +37,7 @@ var (
 	peakMemory = results.Measure{Name: "peak memory", Unit: results.Bytes}
 )
 
-const method = `All servers have TLS, and only the relay keeps a history. Each session has its own publishing
+const method = `In the first four rows, all servers have TLS, and only the relay keeps a history: NATS has no JetStream. Each session has its own publishing
 socket. Latency counts from the scheduled send time.
 
 - **quiet**, with the settings of init: 100 events a second of about 600 bytes go to 10 subscribers.
@@ -45,20 +49,26 @@ socket. Latency counts from the scheduled send time.
 // row is one line of the summary.
 type row struct {
 	runner.Load
+	group string // selects it with others in Users.Only
 	goals []results.Goal
 }
+
+func (r *row) key(server string) results.Key { return results.Key{Load: r.Name, Server: server} }
+
+func (r *row) isCalled(name string) bool { return name == r.Name || name == r.group }
 
 // Benchmark returns the rows and servers that u selects.
 func (u Users) Benchmark() (runner.Benchmark, error) {
 	b := runner.Benchmark{Rounds: u.rounds, Layout: results.Layout{
-		Name: "users", Title: "With the settings that users get", Method: fmt.Sprintf(method, u.audience),
+		Name: "users", Title: "With the settings that users get", Method: fmt.Sprintf(method, u.audience) + clientsMethod,
 	}}
-	rows := u.rows()
+	u.built = map[string]bool{}
+	rows := append(u.rows(), u.clientRows()...)
 	var onlyRows, onlyServers []string
 	for _, name := range u.Only {
 		isServer := func(s server.Spec) bool { return s.Name == name }
 		switch {
-		case slices.ContainsFunc(rows, func(r row) bool { return r.Name == name }):
+		case slices.ContainsFunc(rows, func(r row) bool { return r.isCalled(name) }):
 			onlyRows = append(onlyRows, name)
 		case slices.ContainsFunc(rows, func(r row) bool { return slices.ContainsFunc(r.Servers, isServer) }):
 			onlyServers = append(onlyServers, name)
@@ -66,10 +76,10 @@ func (u Users) Benchmark() (runner.Benchmark, error) {
 			return b, fmt.Errorf("%w: no row or server is called %q", runner.ErrOptions, name)
 		}
 	}
-	omits := func(only []string, name string) bool { return only != nil && !slices.Contains(only, name) }
+	isOmitted := func(s server.Spec) bool { return onlyServers != nil && !slices.Contains(onlyServers, s.Name) }
 	for _, r := range rows {
-		if !omits(onlyRows, r.Name) {
-			r.Servers = slices.DeleteFunc(r.Servers, func(s server.Spec) bool { return omits(onlyServers, s.Name) })
+		if onlyRows == nil || slices.ContainsFunc(onlyRows, r.isCalled) {
+			r.Servers = slices.DeleteFunc(r.Servers, isOmitted)
 			b.Loads = append(b.Loads, r.Load)
 			b.Goals = append(b.Goals, r.goals...)
 		}
@@ -114,9 +124,9 @@ func (u Users) largeRow(name string, textBytes int, every time.Duration) row {
 
 // aim adds an upper bound for the relay's figure, or for its ratio to the best of some servers.
 func (r *row) aim(title string, m results.Measure, bound float64, against ...string) {
-	g := results.Goal{Title: r.Name + ": " + title, Measure: m, Of: results.Key{Load: r.Name, Server: relayName}, Limit: results.AtMost, Bound: bound}
+	g := results.Goal{Title: r.Name + ": " + title, Measure: m, Of: r.key(relayName), Limit: results.AtMost, Bound: bound}
 	for _, name := range against {
-		g.Against = append(g.Against, results.Key{Load: r.Name, Server: name})
+		g.Against = append(g.Against, r.key(name))
 	}
 	r.goals = append(r.goals, g)
 }

@@ -1,7 +1,8 @@
 // Package usersload measures the relay with the settings that "sluice init" and "sluice up" give
-// it, beside core NATS and Centrifugo.
+// it, and the public clients, beside NATS and Centrifugo and their clients.
 //
-// A row is a load, the servers that get it and its goals. To add one, list it in [Users.rows].
+// A row is a load, the servers that get it and its goals. To add one, list it in [Users.rows]
+// or [Users.clientRows].
 //
 // Thread rule: large events have a thread of their own, which shares nothing with the runner's.
 //

@@ -25,6 +25,8 @@ const (
 
 	// tokenFile, in a relay's directory, has a token that may observe and publish.
 	tokenFile = "bench.token"
+	// upToken is that token for the settings of up.
+	upToken = "a-token-for-the-benchmark"
 )
 
 // servers returns each build of the relay as that function sets it up, and the peers.
@@ -33,12 +35,15 @@ func (u Users) servers(relay func(path string) server.Spec) []server.Spec {
 	if u.Base != "" {
 		specs = append(specs, relay(u.Base).Named(baseName))
 	}
-	return append(specs,
-		server.Spec{Name: natsName, Title: "Core NATS", Color: server.NATSColor, Program: server.NATS("nats-users.conf"), TLS: true},
-		server.Spec{
-			Name: centrifugoName, Title: "Centrifugo", Color: server.CentrifugoColor, Program: server.Centrifugo("centrifugo.json"), TLS: true,
-			Env: []string{fmt.Sprint("CENTRIFUGO_WEBSOCKET_MESSAGE_SIZE_LIMIT=", 2<<20), fmt.Sprint("CENTRIFUGO_CLIENT_QUEUE_MAX_SIZE=", 16<<20)},
-		})
+	nats := server.Spec{Name: natsName, Title: "NATS", Color: server.NATSColor, Program: server.NATS("nats-users.conf"), TLS: true}
+	return append(specs, nats, centrifugoServer())
+}
+
+func centrifugoServer() server.Spec {
+	return server.Spec{
+		Name: centrifugoName, Title: "Centrifugo", Color: server.CentrifugoColor, Program: server.Centrifugo("centrifugo.json"), TLS: true,
+		Env: []string{fmt.Sprint("CENTRIFUGO_WEBSOCKET_MESSAGE_SIZE_LIMIT=", 2<<20), fmt.Sprint("CENTRIFUGO_CLIENT_QUEUE_MAX_SIZE=", 16<<20)},
+	}
 }
 
 // initRelay runs on the files that its own init and invite write.
@@ -68,10 +73,9 @@ func initRelay(path string) server.Spec {
 // upRelay has the settings of up. That command cannot run it, because it has no TLS.
 func upRelay(path string) server.Spec {
 	return relayWith(path, func(s *server.Server) (map[string]string, string, error) {
-		const token = "a-token-for-the-benchmark"
 		access := filepath.Join(s.Dir, "access.toml")
-		grant := fmt.Appendf(nil, "[[grant]]\nname = 'you'\ntoken_sha256 = '%x'\nmay = ['observe', 'publish']\n", sha256.Sum256([]byte(token)))
-		return config.Up(access, filepath.Join(s.Dir, "data")), token, os.WriteFile(access, grant, 0o600)
+		grant := fmt.Appendf(nil, "[[grant]]\nname = 'you'\ntoken_sha256 = '%x'\nmay = ['observe', 'publish']\n", sha256.Sum256([]byte(upToken)))
+		return config.Up(access, filepath.Join(s.Dir, "data")), upToken, os.WriteFile(access, grant, 0o600)
 	})
 }
 

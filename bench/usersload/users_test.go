@@ -3,6 +3,7 @@ package usersload
 import (
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/bench/results"
@@ -19,6 +20,7 @@ func TestEachRowIsMeasured(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-pgo=off", "-ldflags=-s", "-o", u.Relay, "../../cmd/sluice").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	t.Chdir("../..")
 	b, err := u.Benchmark()
 	if err != nil {
 		t.Fatal(err)
@@ -28,11 +30,18 @@ func TestEachRowIsMeasured(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, g := range b.Goals {
+		// Node and Python may be missing. If they are there and fail, so has the run.
+		if g.Always && !strings.HasPrefix(g.Of.Load, "go-") {
+			continue
+		}
 		if run.Benchmarks[0].Series(g.Of, g.Measure).Median() <= 0 {
 			t.Errorf("%q lacks a figure in\n%s", g.Title, run.Markdown())
 		}
 	}
 	if run.Benchmarks[0].Series(results.Key{Load: "quiet", Server: noDelayName}, results.P50).Median() <= 0 {
 		t.Errorf("the relay without a delay lacks a figure in\n%s", run.Markdown())
+	}
+	if !strings.Contains(run.Markdown(), "| unmeasured |") {
+		t.Errorf("the goals against the peers' clients are not shown as unmeasured in\n%s", run.Markdown())
 	}
 }
