@@ -90,6 +90,9 @@ func TestTheManualsExamplesWork(t *testing.T) {
 			awaitOutput(t, team.example("reference/client-libraries.md", "Project, person and cost"), "shop alice 1200 0.02")
 			awaitOutput(t, team.example("clients.md", "Stream text"), "Hello, world.")
 
+			awaitOutput(t, team.example("clients.md", "Follow work that you start"), "job-1 session.started\njob-2 session.started")
+			awaitOutput(t, team.example("clients.md", "Watch sessions"), "job-2")
+
 			must(t, team.example("reference/client-libraries.md", "Several workers").AwaitExit())
 			for turn, e := range team.wantTypes("chat-7", "session.started", "session.started", "session.started") {
 				if e.Epoch != int64(turn) || e.Source != "aep://shop/agent/chat" {
