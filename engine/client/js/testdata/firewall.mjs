@@ -21,19 +21,25 @@ await once(server.listen(0, "127.0.0.1"), "listening");
 const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
 Object.assign(process.env, { http_proxy: `http://127.0.0.1:${port}`, no_proxy: "other.test" });
 
-// A lookup never ends. The client's next timer is that attempt's limit, and fires at once.
+// A lookup never ends. The client's next timer is the first half of that attempt's limit. Both halves end at once.
 /** @type {number[]} */
 const limits = [];
 let isConnecting = false;
+let isHalfOver = false;
 const realTimeout = setTimeout;
 Object.assign(dns, { lookup: () => (isConnecting = true) });
 Object.assign(globalThis, {
 	setTimeout(/** @type {() => void} */ action, /** @type {number} */ ms) {
+		if (isHalfOver) return realTimeout(action, 0);
 		const isLimit = isConnecting && new Error().stack?.includes("Deadline"); // undici has timers too
 		if (!isLimit) return realTimeout(action, ms);
 		isConnecting = false;
-		limits.push(ms);
-		return realTimeout(action, 0);
+		limits.push(2 * ms);
+		return realTimeout(() => {
+			isHalfOver = true;
+			action();
+			isHalfOver = false;
+		}, 0);
 	},
 });
 
