@@ -115,7 +115,8 @@ func (s *streams) stream(ctx context.Context) error {
 	go watchClock(ctx, func() { cancel(errJump) })
 	var retry time.Duration
 	isOpen := false
-	err = readStream(response.Header, &drainingReader{ctx: ctx, source: body, consumer: s.consumer}, func(b block) (err error) {
+	reader := &drainingReader{ctx: ctx, source: body, consumer: s.consumer}
+	err = readStream(response.Header, reader, func(b block) (err error) {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -131,6 +132,7 @@ func (s *streams) stream(ctx context.Context) error {
 		}
 		return s.consumer.deliver(b)
 	})
+	err = cmp.Or(reader.stopped, err) // a last, buffered block may have failed after it
 	if ctx.Err() != nil && !errors.Is(err, errLeft) {
 		return context.Cause(ctx)
 	}
@@ -143,13 +145,15 @@ type drainingReader struct {
 	source   io.Reader
 	consumer consumer
 	err      error // of the source, held back until its last bytes are delivered
+	stopped  error // of the consumer
 }
 
 func (r *drainingReader) Read(p []byte) (n int, err error) {
 	if err := r.ctx.Err(); err != nil {
 		return 0, err
 	}
-	if err := cmp.Or(r.consumer.drained(), r.err); err != nil {
+	r.stopped = r.consumer.drained()
+	if err := cmp.Or(r.stopped, r.err); err != nil {
 		return 0, err
 	}
 	n, r.err = r.source.Read(p)
