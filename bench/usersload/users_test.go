@@ -1,10 +1,12 @@
 package usersload
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/sluice-relay/sluice/bench/results"
 	"github.com/sluice-relay/sluice/bench/runner"
@@ -43,5 +45,22 @@ func TestEachRowIsMeasured(t *testing.T) {
 	}
 	if !strings.Contains(run.Markdown(), "| unmeasured |") {
 		t.Errorf("the goals against the peers' clients are not shown as unmeasured in\n%s", run.Markdown())
+	}
+}
+
+// Debian 12 has websockets 10.4.
+func TestPythonWithAnOldWebsocketsIsLeftOut(t *testing.T) {
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip(err)
+	}
+	dir := t.TempDir()
+	old := fstest.MapFS{"websockets/__init__.py": {}, "websockets/version.py": {Data: []byte(`version = "10.4"`)}}
+	if err := os.CopyFS(dir, old); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("python3", "clients/main.py", "asyncio", relayName, "publish", "127.0.0.1:0")
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+dir+":../../engine/client/python", "PYTHONDONTWRITEBYTECODE=1")
+	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exitMissing {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -152,10 +152,20 @@ async def run_jetstream(job: str, address: str) -> None:
     await asyncio.Event().wait()
 
 
+def has_websockets() -> bool:
+    """Reports whether our client can use it. A distribution's own may be too old."""
+    try:
+        from websockets.version import version
+    except ImportError:
+        return False
+    return int(version.split(".")[0]) >= 15
+
+
 def main() -> None:
     form, kind, job, address = sys.argv[1:]
-    package = "nats" if kind == "nats" else "websockets"
-    if sys.version_info[:2] < (3, 10) or not find_spec(package):
+    package = "nats" if kind == "nats" else "websockets 15"
+    has_package = find_spec("nats") if kind == "nats" else has_websockets()
+    if sys.version_info[:2] < (3, 10) or not has_package:
         print(f"Python 3.10 with {package} is not installed", file=sys.stderr)
         sys.exit(3)
     print("ready", flush=True)
