@@ -51,6 +51,9 @@ class DataMeter {
 	}
 }
 
+/** A system call takes 1,024 buffers, and a message may need two. Node would leave the rest of a longer write to the event loop. */
+const maxJoined = 256;
+
 /**
  * Joins a tick's messages into one write, because a system call costs more than an event, here and in the relay.
  * The first 16 KiB still leave at once: the program may block or exit before the tick ends.
@@ -59,6 +62,7 @@ class Joiner {
 	#node;
 	#tcp;
 	#length = 0; // of this tick's messages
+	#joined = 0; // messages
 	#isCorked = false;
 
 	/** @param {NodeJS.Process} node @param {import("node:net").Socket} tcp */
@@ -69,8 +73,15 @@ class Joiner {
 
 	/** Prepares for a message that is sent next. @param {string} text */
 	expect(text) {
+		if (this.#joined === maxJoined) {
+			this.flush();
+			this.start();
+		}
 		if (this.#length >= 16 << 10) this.start();
-		if (this.#isCorked) return;
+		if (this.#isCorked) {
+			this.#joined++;
+			return;
+		}
 		if (this.#length === 0) this.#node.nextTick(() => this.#endTick());
 		this.#length += text.length;
 	}
@@ -85,6 +96,7 @@ class Joiner {
 	flush() {
 		if (!this.#isCorked) return;
 		this.#isCorked = false;
+		this.#joined = 0;
 		this.#tcp.uncork();
 	}
 

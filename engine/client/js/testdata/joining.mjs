@@ -85,5 +85,11 @@ for (const ending of ["the tick", "a question", "an outcome"]) {
 	withdrawal.abort();
 	await client.flush();
 }
+
+// A socket tries only so many buffers at once, and leaves the others to the event loop.
+writes.length = 0;
+for (let i = 0; i < 1500; i++) session.emit(type);
+await client.flush();
+assert.equal(Math.max(...writes.map((types) => types.length)), 256);
 await client.close();
 console.log("passed");
