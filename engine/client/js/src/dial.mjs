@@ -54,16 +54,19 @@ class DataMeter {
 /** A system call takes 1,024 buffers, and a message may need two. Node would leave the rest of a longer write to the event loop. */
 const maxJoined = 256;
 
+/** @type {Set<Joiner>} those that hold messages back. They share one listener, because Node warns of more than ten. */
+const corked = new Set();
+const flushAll = () => corked.forEach((joiner) => joiner.flush());
+
 /**
  * Joins a tick's messages into one write, because a system call costs more than an event, here and in the relay.
- * The first 16 KiB still leave at once: the program may block or exit before the tick ends.
+ * The first 16 KiB still leave at once: the program may block before the tick ends.
  */
 class Joiner {
 	#node;
 	#tcp;
 	#length = 0; // of this tick's messages
 	#joined = 0; // messages
-	#isCorked = false;
 
 	/** @param {NodeJS.Process} node @param {import("node:net").Socket} tcp */
 	constructor(node, tcp) {
@@ -78,7 +81,7 @@ class Joiner {
 			this.start();
 		}
 		if (this.#length >= 16 << 10) this.start();
-		if (this.#isCorked) {
+		if (corked.has(this)) {
 			this.#joined++;
 			return;
 		}
@@ -86,16 +89,17 @@ class Joiner {
 		this.#length += text.length;
 	}
 
-	/** Joins all messages until flush. */
+	/** Joins all messages until flush, or until the process exits. */
 	start() {
-		if (this.#isCorked) return;
-		this.#isCorked = true;
+		if (corked.has(this)) return;
+		if (corked.size === 0) this.#node.on("exit", flushAll);
+		corked.add(this);
 		this.#tcp.cork();
 	}
 
 	flush() {
-		if (!this.#isCorked) return;
-		this.#isCorked = false;
+		if (!corked.delete(this)) return;
+		if (corked.size === 0) this.#node.off("exit", flushAll);
 		this.#joined = 0;
 		this.#tcp.uncork();
 	}

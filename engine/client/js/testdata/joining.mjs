@@ -1,4 +1,4 @@
-// Node writes a tick's first 16 KiB at once and joins the rest, until the tick ends or a question comes.
+// Node writes a tick's first 16 KiB at once and joins the rest, until the tick or the process ends, or a question comes.
 
 import assert from "node:assert/strict";
 import { channel } from "node:diagnostics_channel";
@@ -56,6 +56,7 @@ class NodeSocket extends EventTarget {
 Object.assign(globalThis, { WebSocket: NodeSocket });
 performance.now = () => 0; // the window only grows
 
+const exitListeners = process.listenerCount("exit");
 const client = connect({ url: "http://127.0.0.1:1", token: "t" });
 const session = client.session("s");
 const type = "x.acme.step.logged";
@@ -69,7 +70,7 @@ function emit(count) {
 emit(200);
 await client.flush();
 assert.ok(writes.length < 70, `a backlog takes ${writes.length} writes`);
-for (const ending of ["the tick", "a question", "an outcome"]) {
+for (const ending of ["the tick", "a question", "an outcome", "the exit"]) {
 	const withdrawal = new AbortController();
 	const ask = () => session.ask("Deploy?", { signal: withdrawal.signal }).catch(() => {});
 	if (ending === "an outcome") void ask();
@@ -80,6 +81,7 @@ for (const ending of ["the tick", "a question", "an outcome"]) {
 	if (ending === "the tick") await new Promise((resolve) => process.nextTick(resolve));
 	if (ending === "a question") void ask();
 	if (ending === "an outcome") withdrawal.abort();
+	if (ending === "the exit") process.emit("exit", 0);
 	assert.equal(written(), 50, ending);
 	assert.equal(writes.length, 5, ending);
 	withdrawal.abort();
@@ -92,4 +94,5 @@ for (let i = 0; i < 1500; i++) session.emit(type);
 await client.flush();
 assert.equal(Math.max(...writes.map((types) => types.length)), 256);
 await client.close();
+assert.equal(process.listenerCount("exit"), exitListeners);
 console.log("passed");
