@@ -293,7 +293,7 @@ export interface Update {
 /** A session's summary, as the relay sends it. */
 export interface Row {
 	session: string;
-	/** Only for a token that reads all fleets. */
+	/** Absent in the default fleet. */
 	fleet?: string;
 	agent: string;
 	state: ListedSession["state"];
