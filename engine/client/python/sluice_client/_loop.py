@@ -6,6 +6,7 @@ import asyncio
 import os
 import sys
 import threading
+import time
 import weakref
 from collections import deque
 from collections.abc import Awaitable, Callable
@@ -15,6 +16,7 @@ from typing import TypeVar
 
 from ._errors import SluiceError, require
 from ._outbox import MIN_EVENT_BYTES, Outbox
+from ._turns import EARLY_WRITES, PAUSE_SECONDS
 
 _T = TypeVar("_T")
 
@@ -33,12 +35,13 @@ class Loop:
     def __init__(self, outbox: Outbox) -> None:
         self.is_stopped = False
         self._outbox = outbox
-        self._handed: deque[tuple[Callable[[], None], int]] = (
-            deque()
-        )  # with their bytes
+        # What queues each event, and its bytes.
+        self._handed: deque[tuple[Callable[[], None], int]] = deque()
         self._handed_bytes = 0  # ever; guarded by _lock
         self._taken_bytes = 0  # ever; owned by the loop
         self._is_take_due = False
+        self._published_at = 0.0
+        self._in_burst = 0  # calls of publish since its last pause
         self._is_closing = False
         self._process = 0  # of the first work
         self._lock = threading.RLock()  # no work arrives after the stop
@@ -76,11 +79,30 @@ class Loop:
             loop = self._started.result()
             return asyncio.run_coroutine_threadsafe(run(), loop)
 
-    def hand_over(self, queue: Callable[[], None], size: int, joined: int = 0) -> bool:
+    def publish(
+        self,
+        work: Callable[[], Awaitable[object]],
+        queue: Callable[[], None],
+        size: int,
+        joined: int = 0,
+    ) -> None:
+        """Calls work, or within a burst hands over queue, which does the same at once.
+
+        The first events after a pause wait for the loop to write them, because the
+        caller may next end the process, or keep all other threads from running.
+        """
+        if time.monotonic() - self._published_at >= PAUSE_SECONDS:
+            self._in_burst = 0
+        self._in_burst += 1
+        if self._in_burst <= EARLY_WRITES or not self._hand_over(queue, size, joined):
+            self.call(work)
+        self._published_at = time.monotonic()
+
+    def _hand_over(self, queue: Callable[[], None], size: int, joined: int) -> bool:
         """Has the loop queue an event, without waiting for that. Later work follows it.
 
         joined is the bytes of earlier text that needs room together with it.
-        Returns False if the event might have to wait or might fail: use call then.
+        Returns False if the event might have to wait or might fail.
         The caller never holds the client's guard, so neither KeyboardInterrupt nor a
         signal's handler that calls the client can find the queue half changed.
         """
@@ -154,7 +176,7 @@ class Loop:
             result.cancel()  # after KeyboardInterrupt, this withdraws a question
 
     def stop_if_unused(self) -> bool:
-        """Ends hand_over. Reports whether there was no work, and then accepts none."""
+        """Ends _hand_over. Reports whether there was no work, and then accepts none."""
         with self._lock:
             self._is_closing = True
             if self._wake.is_set():

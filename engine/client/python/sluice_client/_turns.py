@@ -11,10 +11,10 @@ from collections.abc import Callable
 from ._home import Home
 from ._waiting import Signal
 
-_PAUSE_SECONDS = 0.05
+PAUSE_SECONDS = 0.05
 _TURNS = 3  # to receive a pong, to read it, and to write what it has made room for
 _OPENING_SECONDS = 0.25
-_EARLY_WRITES = 8  # covers the end of one step and the start of the next, but no burst
+EARLY_WRITES = 8  # covers the end of one step and the start of the next, but no burst
 
 
 class Turns:
@@ -42,7 +42,7 @@ class Turns:
         """Reports whether the caller has kept the publisher's loop from running."""
         if self._held_since is None or not self._home.is_here():
             return False
-        return time.monotonic() - self._held_since >= _PAUSE_SECONDS
+        return time.monotonic() - self._held_since >= PAUSE_SECONDS
 
     async def give(self) -> None:
         """Lets the publisher catch up."""
@@ -51,7 +51,7 @@ class Turns:
             await asyncio.sleep(0)
         if self._is_opening:  # a handshake would not survive long pauses in its steps
             await self._opened.wait(_OPENING_SECONDS)
-        self._early_writes = _EARLY_WRITES
+        self._early_writes = EARLY_WRITES
 
     def note_call(self) -> None:
         """Starts to measure for how long the caller keeps the loop from running."""
@@ -65,9 +65,9 @@ class Turns:
             return
         self.note_call()
         now = time.monotonic()
-        if now - self._written_at >= _PAUSE_SECONDS:
+        if now - self._written_at >= PAUSE_SECONDS:
             self._written_at = now
-            self._early_writes = _EARLY_WRITES
+            self._early_writes = EARLY_WRITES
         if self._early_writes > 0 and self.write:
             self._early_writes -= 1
             self.write()

@@ -163,12 +163,13 @@ class ReplyWriter:
 
     def _write(self, text: str, must_wait: bool) -> None:
         inner = self._inner
+        write = partial(inner._write, text, must_wait)
         if isinstance(text, str) and inner._is_open:
             size = len(text.encode(errors="replace"))
             queue = partial(inner._take, text)
-            if self._loop.hand_over(queue, size, len(inner._waiting)):
-                return
-        self._loop.call(lambda: inner._write(text, must_wait))
+            self._loop.publish(write, queue, size, len(inner._waiting))
+        else:
+            self._loop.call(write)
 
 
 class Session:
@@ -191,11 +192,15 @@ class Session:
         """Queues an event and returns its id. Blocks while the queue is full."""
         inner = self._inner
         event, text = inner._draft(type, data, attributes)
+
+        def emit() -> Awaitable[str]:
+            return inner._guard.run(inner._emit(event, text))
+
+        if type in _ENDINGS:
+            return self._loop.call(emit)
         queue = partial(inner._queue, event, text)
-        size = len(text) + POSITION_BYTES
-        if type not in _ENDINGS and self._loop.hand_over(queue, size):
-            return str(event["id"])
-        return self._loop.call(lambda: inner._guard.run(inner._emit(event, text)))
+        self._loop.publish(emit, queue, len(text) + POSITION_BYTES)
+        return str(event["id"])
 
     def reply(
         self,

@@ -126,6 +126,20 @@ class Connected(unittest.IsolatedAsyncioTestCase):
 
 
 class Blocking(unittest.TestCase):
+    def test_events_after_a_pause_leave_before_emit_returns(self) -> None:  # R2755
+        with blocking.connect() as client:
+            session = client.session()
+            for _ in range(20):
+                session.emit("progress.status")
+            client.flush()
+            block(0.06)
+            with patch.object(Loop, "_schedule_take"):  # as if the process ended next
+                session.emit("tool.completed")
+                session.emit("tool.requested")
+            self.assertFalse(client._loop._handed)
+            self.assertEqual(len(client._inner._outbox.unwritten), 0)
+
+    @patch("sluice_client._loop.EARLY_WRITES", 0)
     def test_emit_and_write_keep_their_order_without_waiting(self) -> None:
         with blocking.connect() as client:
             session = client.session()
@@ -141,6 +155,7 @@ class Blocking(unittest.TestCase):
             for type in ["x.sluice.message.delta", "progress.status"] * 50:
                 self.assertEqual((next(items).event or {})["type"], type)
 
+    @patch("sluice_client._loop.EARLY_WRITES", 0)
     def test_events_on_their_way_to_the_queue_take_room(self) -> None:  # R2754
         with patch.object(Client, "_publish"):
             client = blocking.connect(max_pending=10_000, fail_when_full=True)
