@@ -17,6 +17,7 @@ from ._guard import guarded
 from ._outbox import Outbox
 
 _MAX_PIECE_BYTES = 32 << 10
+_PIECE_MEMBER_BYTES = 192  # what a piece adds to the envelope, besides its text
 _MAX_WHOLE_BYTES = 256 << 10  # R2846
 _MAX_ENCODED_BYTES = 800 << 10  # an escape takes up to six bytes
 _MAX_WRITERS = 32  # open ones in a session
@@ -48,6 +49,7 @@ class ReplyWriter:
         envelope = encode(session._new_event(REPLIED, None, self._attributes))
         fits = len(envelope) <= _MAX_PIECE_BYTES
         require(fits, "the reply's id and attributes leave no room for its text")
+        self._empty_piece_bytes = len(envelope) + _PIECE_MEMBER_BYTES
         self._id = id
         self._run = attributes.get("run")
         self._join = join

@@ -165,7 +165,8 @@ class ReplyWriter:
         inner = self._inner
         write = partial(inner._write, text, must_wait)
         if isinstance(text, str) and inner._is_open:
-            size = len(text.encode(errors="replace"))
+            # Each write may become a piece of its own.
+            size = len(text.encode(errors="replace")) + inner._empty_piece_bytes
             queue = partial(inner._take, text)
             self._loop.publish(write, queue, size, len(inner._waiting))
         else:

@@ -168,3 +168,18 @@ class Blocking(unittest.TestCase):
         while outbox:
             confirm_next(outbox)
         client.close()
+
+    @patch("sluice_client._loop.EARLY_WRITES", 0)
+    def test_writes_on_their_way_take_the_room_of_their_pieces(self) -> None:  # R2754
+        with patch.object(Client, "_publish"), patch.object(Loop, "_schedule_take"):
+            client = blocking.connect(max_pending=10_000, fail_when_full=True)
+            reply = client.session().reply(join=0, note="x" * 1000)
+            with self.assertRaisesRegex(SluiceError, "the queue is full"):
+                while True:
+                    reply.write("word")
+        outbox = client._inner._outbox
+        self.assertLess(outbox._bytes, 12_000)  # the last piece may exceed the limit
+        reply.end()
+        while outbox:
+            confirm_next(outbox)
+        client.close()
