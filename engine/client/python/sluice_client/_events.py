@@ -3,8 +3,8 @@
 import hashlib
 import json
 import math
+import os
 import re
-import secrets
 import socket
 from collections.abc import Mapping
 from datetime import datetime, timedelta, timezone
@@ -34,7 +34,7 @@ def is_command(type: object) -> bool:
 
 
 def new_id() -> str:
-    return secrets.token_hex(16)
+    return os.urandom(16).hex()
 
 
 def timestamp(ahead: float = 0, precision: str = "milliseconds") -> str:

@@ -40,9 +40,10 @@ class Turns:
 
     def is_overdue(self) -> bool:
         """Reports whether the caller has kept the publisher's loop from running."""
-        if self._held_since is None or not self._home.is_here():
+        since = self._held_since
+        if since is None or time.monotonic() - since < PAUSE_SECONDS:
             return False
-        return time.monotonic() - self._held_since >= PAUSE_SECONDS
+        return self._home.is_here()
 
     async def give(self) -> None:
         """Lets the publisher catch up."""
@@ -61,14 +62,12 @@ class Turns:
 
     def queued(self) -> None:
         """Writes the first events after a pause at once, as the caller may block next."""
-        if not self._home.is_here():
-            return
         self.note_call()
         now = time.monotonic()
         if now - self._written_at >= PAUSE_SECONDS:
             self._written_at = now
             self._early_writes = EARLY_WRITES
-        if self._early_writes > 0 and self.write:
+        if self._early_writes > 0 and self.write and self._home.is_here():
             self._early_writes -= 1
             self.write()
 

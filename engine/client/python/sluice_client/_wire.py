@@ -46,6 +46,10 @@ class Wire(ClientConnection):
 
     async def send_all(self, texts: Sequence[bytes]) -> None:
         """Sends text messages with at most two writes."""
+        is_open = self.state is State.OPEN and not self.transport.is_closing()
+        if is_open and self.transport.get_write_buffer_size() == 0:
+            self.write_all(texts)  # send costs more, and the next call waits for room
+            return
         self.write_all(texts[:-1])
         await self.send(texts[-1], text=True)  # waits for room, and reports a close
 

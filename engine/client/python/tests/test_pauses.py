@@ -13,6 +13,7 @@ from test_flow import confirm_next, let_tasks_run
 from sluice_client import Client, SluiceError, blocking, connect
 from sluice_client._loop import Loop
 from sluice_client._waiting import watch
+from sluice_client._wire import Wire
 
 
 def setUpModule() -> None:
@@ -123,6 +124,18 @@ class Connected(unittest.IsolatedAsyncioTestCase):
                 await session.emit("tool.completed")
                 await session.emit("tool.requested")
                 self.assertEqual(len(client._outbox.unwritten), 0)
+
+    async def test_a_socket_with_room_is_written_without_waiting(self) -> None:
+        async with connect() as client:
+            session = client.session()
+            await session.emit("session.started")
+            await client.flush()
+            with patch.object(
+                Wire, "send", autospec=True, side_effect=Wire.send
+            ) as send:
+                await session.emit("progress.status")
+                await let_tasks_run()
+            send.assert_not_called()
 
 
 class Blocking(unittest.TestCase):
