@@ -48,10 +48,10 @@ class Turns:
     async def give(self) -> None:
         """Lets the publisher catch up."""
         self._held_since = None
-        for _ in range(_TURNS):
-            await asyncio.sleep(0)
+        await _let_tasks_run()
         if self._is_opening:  # a handshake would not survive long pauses in its steps
             await self._opened.wait(_OPENING_SECONDS)
+            await _let_tasks_run()  # the connection's writer has yet to start
         self._early_writes = EARLY_WRITES
 
     def note_call(self) -> None:
@@ -73,3 +73,8 @@ class Turns:
 
     def _note_turn(self) -> None:
         self._held_since = None
+
+
+async def _let_tasks_run() -> None:
+    for _ in range(_TURNS):
+        await asyncio.sleep(0)

@@ -125,6 +125,15 @@ class Connected(unittest.IsolatedAsyncioTestCase):
                 await session.emit("tool.requested")
                 self.assertEqual(len(client._outbox.unwritten), 0)
 
+    @patch("sluice_client._turns._OPENING_SECONDS", 3600)
+    async def test_events_leave_once_a_call_has_opened_the_socket(self) -> None:
+        async with connect() as client:
+            session = client.session()
+            await session.emit("tool.requested")
+            block(0.06)
+            await session.emit("tool.completed")
+            self.assertEqual(len(client._outbox.unwritten), 0)
+
     async def test_a_socket_with_room_is_written_without_waiting(self) -> None:
         async with connect() as client:
             session = client.session()
