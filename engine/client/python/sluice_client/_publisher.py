@@ -434,12 +434,15 @@ class _Connection:
                 outbox.refused(refusal, entry)
         self._retry.backoff.reset()
         now = time.monotonic()
-        self._window.confirm(batch.size, batch.written_at, now)
+        # A pong that has waited for a blocked loop is no sign of a slow link.
+        resumed_at = outbox.turns.resumed_at
+        written_at = max(batch.written_at, resumed_at - self._socket.round_trip)
+        self._window.confirm(batch.size, written_at, now)
         self._report_slowness(now)
         if not outbox:
             self._retry.patience_factor = 1
             self._limit = ""
-        if now - batch.pinged_at > _SLOW_PONG_SECONDS:
+        if now - max(batch.pinged_at, resumed_at) > _SLOW_PONG_SECONDS:
             self._batch_limit = max(self._batch_limit // 2, 1)
         elif batch.events >= self._batch_limit:
             self._batch_limit = min(self._batch_limit * 2, _MAX_BATCH_EVENTS)
@@ -449,8 +452,9 @@ class _Connection:
         oldest = self._outbox.oldest()
         if oldest is None or now < self._retry.slowed_at + _SLOWED_REPEAT_SECONDS:
             return
-        # The wait during an outage has had its own report.
-        if now - max(oldest.queued_at, self._opened_at) <= _SLOWED_SECONDS:
+        # An outage has had its own report, and a blocked loop is not the relay's fault.
+        since = max(oldest.queued_at, self._opened_at, self._outbox.turns.resumed_at)
+        if now - since <= _SLOWED_SECONDS:
             return
         self._retry.slowed_at = now
         message = (

@@ -12,6 +12,7 @@ from ._home import Home
 from ._waiting import Signal
 
 PAUSE_SECONDS = 0.05
+_BLOCKED_SECONDS = 0.25  # a burst of calls gives a turn long before this
 _TURNS = 3  # to receive a pong, to read it, and to write what it has made room for
 _OPENING_SECONDS = 0.25
 EARLY_WRITES = 8  # covers the end of one step and the start of the next, but no burst
@@ -22,6 +23,7 @@ class Turns:
 
     def __init__(self, home: Home) -> None:
         self.write: Callable[[], None] | None = None  # set while the writer is idle
+        self.resumed_at = 0.0  # when a caller last ended a long block of the loop
         self._home = home
         self._is_opening = False
         self._opened = Signal()
@@ -47,6 +49,9 @@ class Turns:
 
     async def give(self) -> None:
         """Lets the publisher catch up."""
+        now = time.monotonic()
+        if now - (self._held_since or now) >= _BLOCKED_SECONDS:
+            self.resumed_at = now
         self._held_since = None
         await _let_tasks_run()
         if self._is_opening:  # a handshake would not survive long pauses in its steps

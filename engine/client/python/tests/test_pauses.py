@@ -125,6 +125,24 @@ class Connected(unittest.IsolatedAsyncioTestCase):
                 await session.emit("tool.requested")
                 self.assertEqual(len(client._outbox.unwritten), 0)
 
+    @patch("sluice_client._waiting._stalls._spans", [])
+    async def test_long_steps_are_not_taken_for_a_slow_link(self) -> None:  # R2755
+        problems: list[SluiceError] = []
+        monotonic = time.monotonic
+        skipped = 0
+        with patch("time.monotonic", lambda: monotonic() + skipped):
+            async with connect(on_problem=problems.append) as client:
+                session = client.session()
+                await session.emit("session.started")
+                await client.flush()
+                for _ in range(5):
+                    await session.emit("tool.requested")
+                    self.assertEqual(len(client._outbox.unwritten), 0)
+                    block(0.02)  # a pong arrives
+                    skipped += 6
+                    await session.emit("tool.completed")
+        self.assertEqual(problems, [])
+
     @patch("sluice_client._turns._OPENING_SECONDS", 3600)
     async def test_events_leave_once_a_call_has_opened_the_socket(self) -> None:
         async with connect() as client:
