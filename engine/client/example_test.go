@@ -49,7 +49,8 @@ func ExampleClient_Follow() {
 	}
 }
 
-// The first update has all rows, and each later one follows a change.
+// The first update has all rows, and each later one follows a change. This
+// program ends once no question is open.
 func ExampleClient_Watch() {
 	ctx := context.Background()
 	sluice, err := client.Connect(client.Options{})
@@ -65,6 +66,9 @@ func ExampleClient_Watch() {
 		fmt.Println(len(update.Rows), "sessions wait for an answer")
 		for key := range update.Rows {
 			fmt.Println(" ", key.Session)
+		}
+		if len(update.Rows) == 0 {
+			return
 		}
 	}
 }

@@ -94,7 +94,7 @@ const operations = {
 		return writer.id;
 	},
 	write({ id, pieces }) {
-		for (const piece of pieces) writers[id].write(piece);
+		for (const piece of pieces ?? []) writers[id].write(piece);
 	},
 	end: ({ id, aborted }) => (aborted ? writers[id].abort() : writers[id].end()),
 	pipe: ({ id, pieces, fail }) => writers[id].pipe(sourceOf(pieces ?? [], fail)),

@@ -81,6 +81,7 @@ func TestExamplesRunInAnotherModule(t *testing.T) {
 	}
 	start("Example")("")
 	start("ExampleClient_Follow")("0 session.started\n1 session.ended\n")
+	start("ExampleClient_Watch")("0 sessions wait for an answer\n")
 
 	asked := start("ExampleSession_Ask")
 	start("ExampleClient_Command")("control.accepted\n")
