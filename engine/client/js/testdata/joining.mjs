@@ -81,7 +81,7 @@ for (const ending of ["the tick", "a question", "an outcome", "the exit"]) {
 	if (ending === "the tick") await new Promise((resolve) => process.nextTick(resolve));
 	if (ending === "a question") void ask();
 	if (ending === "an outcome") withdrawal.abort();
-	if (ending === "the exit") process.emit("exit", 0);
+	if (ending === "the exit") process.listeners("exit")[exitListeners](0); // not Node's own, which set the status
 	assert.equal(written(), 50, ending);
 	assert.equal(writes.length, 5, ending);
 	withdrawal.abort();
