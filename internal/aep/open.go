@@ -44,11 +44,13 @@ type running struct {
 	push  *push.Service // likewise
 
 	// Atomic.
-	history atomic.Pointer[historyParts] // nil without a log, and until it is open
-	clock   outageClock
-	catchUp atomic.Pointer[report.CatchUp] // of the latest sample; nil before the first
+	history     atomic.Pointer[historyParts] // nil without a log, and until it is open
+	clock       outageClock
+	catchUp     atomic.Pointer[report.CatchUp] // of the latest sample; nil before the first
+	reloadRatio atomic.Uint64                  // of the latest sample, as the bits of a float64
 
 	// Owned by the sampler.
+	reloads     reloadWindow
 	buffersFrom stream.Pos // the log's position before the current rise of the buffers
 }
 

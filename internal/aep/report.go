@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -78,6 +79,8 @@ func (r *running) metrics(m *report.Metrics) {
 		st := h.journal.Stats()
 		HistoryMetrics(m, st, h.journal.State())
 		CacheMetrics(m, h.journal.CacheStats())
+		set := r.Hub().Summaries
+		SummaryMetrics(m, set.Reloaded(), math.Float64frombits(r.reloadRatio.Load()), set.IsMemoryBound())
 		m.Commits("history", st.Batches, st.CommitTime)
 		IngestMetrics(m, r.IngestState(), r.logResource())
 	}
@@ -192,6 +195,13 @@ func CacheMetrics(m *report.Metrics, st history.CacheStats) {
 	m.Counter("sluice_cursor_tested_events_total", "Events of the history that were tested for a consumer with a cursor.", st.EventsTested)
 }
 
+// SummaryMetrics adds whether the summaries of the active sessions fit into memory (R1602).
+func SummaryMetrics(m *report.Metrics, reloaded int64, recentRatio float64, memoryBound bool) {
+	m.Counter("sluice_summaries_reloaded_total", "Summaries of sessions that were loaded back into memory on demand, except during a start.", reloaded)
+	m.Gauge("sluice_summaries_recent_reload_ratio", "Summaries reloaded in place of others in the last 10 s, per event. 0 if fewer than 1,000 were.", recentRatio)
+	m.Gauge("sluice_summaries_memory_bound", "1 if the memory limit bounds the summaries, 0 if SLUICE_HISTORY does.", memoryBound)
+}
+
 // ClusterMetrics adds this node's view of its cluster.
 func ClusterMetrics(m *report.Metrics, nodes, unlimitedFleets int, silence time.Duration) {
 	m.Gauge("sluice_cluster_nodes", "Nodes that this node sees alive, including itself. The admin listener lists them at /nodes.", nodes)
@@ -250,6 +260,9 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 			QueuedBytes: stats.WaitingBytes, QueueLimit: history.DefaultBudgetBytes,
 		})
 		sampleIngest(s, r.IngestState(), r.logResource())
+		set := r.Hub().Summaries
+		ratio := r.reloads.observe(reloadCounts{events: counters.EventsIn, reloaded: set.Reloaded(), evicted: set.Evicted()})
+		r.reloadRatio.Store(math.Float64bits(ratio))
 	}
 }
 

@@ -194,6 +194,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"reloads", d.checkReloads},
 		{"storage", d.checkStorage},
 		{"history", d.ifAEP(d.checkHistory)},
+		{"summaries", d.ifAEP(d.ifRecent(d.checkSummaries))},
 		{"evictions", d.ifAEP(d.checkEvictions)},
 		{"events", d.ifAEP(d.checkEvents)},
 		{"otlp", d.ifAEP(d.checkExports)},
@@ -209,7 +210,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 // adminChecks need only the admin listener, and no token. They run even if the relay's own
 // port refuses us: an overloaded relay does that, and its container has no token (R2828).
 var adminChecks = []string{
-	"admin", "readers", "catch-up", "fleets", "loops", "commits", "checkpoint", "memory",
+	"admin", "readers", "catch-up", "fleets", "loops", "commits", "checkpoint", "memory", "summaries",
 	"backlog", "drain", "certificate", "storage", "history", "evictions", "events",
 }
 

@@ -134,7 +134,7 @@ func TestAHealthyRelayIsNotSlow(t *testing.T) {
 	p := startPatient(t, "SLUICE_HISTORY=64MiB", "SLUICE_MEMORY_LIMIT=4GiB")
 	for range 2 {
 		found := examine(t, p.Addr, testToken, Options{Admin: "http://" + p.Admin})
-		for _, check := range []string{"readers", "catch-up", "fleets", "checkpoint", "memory", "history"} {
+		for _, check := range []string{"readers", "catch-up", "fleets", "checkpoint", "memory", "history", "summaries"} {
 			want(t, found, check, OK)
 		}
 		p.await("loops", OK)

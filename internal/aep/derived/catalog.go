@@ -43,6 +43,9 @@ func (d *State) LoadSummary(f *hub.Fleet, session string) {
 		err = f.Summaries.Load(it)
 	}
 	if err == nil {
+		if it.Data != nil && !d.recovering {
+			d.hub.Summaries.NoteReloaded()
+		}
 		return
 	}
 	it.Name = session

@@ -23,6 +23,9 @@ func TestSummariesWithoutRoomStayInTheFile(t *testing.T) {
 		r.WantListed(append(crowd, "s:2")...)
 		r.Append(aeptest.Typed(1, "progress.status", ""), aeptest.Typed(2, "progress.status", ""))
 		r.WantListed(slices.Insert(crowd, 0, "s:3")...)
+		if n := r.Hub.Summaries.Reloaded(); n != 1 {
+			t.Errorf("%d summaries count as reloaded, want 1", n)
+		}
 	})
 }
 

@@ -32,6 +32,7 @@ type Set struct {
 	historyBytes, indexBytes, used atomic.Int64
 	serial                         atomic.Uint32
 	spilled, maxAgeMillis          atomic.Int64
+	evicted, reloaded              atomic.Int64
 	keeps                          atomic.Uint32 // a Keeping
 	loss                           atomic.Pointer[loss]
 	watched                        atomic.Bool
@@ -114,6 +115,19 @@ func (s *Set) FitMemory(plan memory.Plan) { s.plan = plan }
 func (s *Set) Limit() int64 {
 	return s.plan.Fit(max(s.historyBytes.Load()/summaryShare-s.indexBytes.Load(), minSummaryBytes))
 }
+
+// IsMemoryBound reports whether the memory limit decides [Set.Limit], so that a larger history
+// would not raise it.
+func (s *Set) IsMemoryBound() bool { return s.plan.Limited() && s.Limit() >= s.plan.Budget }
+
+// NoteReloaded counts a summary that was loaded on demand.
+func (s *Set) NoteReloaded() { s.reloaded.Add(1) }
+
+// Reloaded returns how many summaries were loaded on demand.
+func (s *Set) Reloaded() int64 { return s.reloaded.Load() }
+
+// Evicted returns how many summaries have left memory for the catalog.
+func (s *Set) Evicted() int64 { return s.evicted.Load() }
 
 func (s *Set) exceeded() bool { return s.used.Load() > s.Limit() }
 

@@ -120,6 +120,7 @@ func (t *Table) evictLocked(m *summary) {
 	if m.unsaved {
 		t.setUnsavedLocked(m.name, new(m.item()))
 	}
+	t.set.evicted.Add(1)
 	t.noteEvictedLocked(m)
 	t.cataloged = true
 	pairOf(t.byName, m).split()
