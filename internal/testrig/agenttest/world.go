@@ -178,12 +178,17 @@ func (w *World) Install(tool Tool, flags ...string) string {
 	return w.Sluice(append([]string{"adapter", "install", tool.Name, "--yes"}, flags...)...)
 }
 
-// KillAdapter sends SIGKILL to the running adapter.
+// KillAdapter sends SIGKILL to the running adapter, and waits for its end. Until
+// then it holds its locks and its port, and another adapter refuses to start.
 func (w *World) KillAdapter() {
 	w.Helper()
 	var running struct{ PID int }
 	w.must(json.Unmarshal([]byte(w.Read(StateDir+"/running.json")), &running))
 	w.kill(running.PID)
+	poll.Until(w.T, "the end of the adapter", func() bool {
+		_, err := os.Stat(fmt.Sprintf("/proc/%d", running.PID))
+		return err != nil
+	})
 }
 
 // StartRelay starts the relay again after Relay.Kill, with more flags for "sluice serve".
