@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -235,4 +236,34 @@ func TestQuestionThatEndsWhileItIsHeldBackIsNotSubmitted(t *testing.T) {
 	if reply, err := w.ask(ctx, hooks.Origin{}, nil); reply != nil || err != nil || len(w.jobs) > 0 {
 		t.Errorf("reply %q, error %v, %d jobs", reply, err, len(w.jobs))
 	}
+}
+
+// R1453: a kill can come after a question is logged and before its session is saved.
+func TestRestartDismissesOnlyUnsavedQuestions(t *testing.T) {
+	r := newRig(t).withRelay(testToken)
+	leaveQuestion := func(command string) string {
+		r.askAbout(t.Context(), command)
+		r.stop()
+		open, err := relaytest.ParseEnvelope(r.expect("attention.requested", `["oob"]`))
+		must(t, err)
+		r.expect("attention.timeout", "")
+		return open.IDString()
+	}
+	r.start()
+	saved := leaveQuestion("make saved")
+	path := filepath.Join(r.cfg.Dir, testTool+sessionsSuffix)
+	snapshot, err := os.ReadFile(path)
+	must(t, err)
+	r.run()
+	r.expect("attention.requested", saved) // each connection resends it
+	unsaved := leaveQuestion("make unsaved")
+	must(t, os.WriteFile(path, snapshot, 0o600))
+
+	// Leave out the resent questions: the dismissal may come before the connection.
+	r.send(`{"type":"subscribe","id":"all","filter":{"type":["attention.resolved","tool.completed"]}}`)
+	r.expect("subscribed", "")
+	r.run()
+	r.hook("PostToolUse", "ls")
+	r.expect("attention.resolved", `"subject":"`+unsaved)
+	r.expect("tool.completed", "")
 }

@@ -143,6 +143,11 @@ func (w *worker) restore() {
 	if err != nil {
 		w.log.Warn("cannot restore the open sessions", "error", err)
 	}
+	// A question is logged before its session is saved. After a kill between the two,
+	// readers would go on offering a question that rejects every answer.
+	for _, event := range w.box.OpenQuestions() {
+		w.apply(w.mapper.DismissUnknown(event, time.Now()))
+	}
 }
 
 // close finishes the queued jobs, lets go of all hooks and sends the last

@@ -124,6 +124,24 @@ func (m *Mapper) Dismiss(id string, now time.Time) Result {
 	return c.result
 }
 
+// DismissUnknown closes a published question if the Mapper does not have it, since
+// no answer could. The event is borrowed until return.
+func (m *Mapper) DismissUnknown(event []byte, now time.Time) Result {
+	var e struct {
+		ID, Session, Run string
+		Time             time.Time
+	}
+	if json.Unmarshal(event, &e) != nil {
+		return Result{}
+	}
+	if _, q := m.findQuestion(e.ID); q != nil {
+		return Result{}
+	}
+	c := &call{mapper: m, session: &session{ID: e.Session, Started: now}, now: now}
+	c.resolve(&question{ID: e.ID, Run: e.Run, Asked: e.Time}, "dismissed", e.ID, nil)
+	return c.result
+}
+
 // Close lets go of all hooks. Sessions, runs and dialogs outlive the adapter.
 func (m *Mapper) Close(now time.Time) Result {
 	c := &call{mapper: m, now: now}

@@ -105,6 +105,19 @@ func (k keptEvent) replaces(old keptEvent) bool {
 
 func (k keptEvent) isQuestion() bool { return k.Opens != "" }
 
+// OpenQuestions returns the events of the questions that the log leaves open, oldest
+// first. The texts are shared and immutable.
+func (o *Outbox) OpenQuestions() (events [][]byte) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, k := range o.kept {
+		if k.isQuestion() && o.sessionLocked(k.Session).open {
+			events = append(events, k.Text)
+		}
+	}
+	return events
+}
+
 // keptIn returns the questions and endings among lines that begin at an offset of
 // a segment.
 func keptIn(lines []byte, segment, offset int64, written time.Time) (found []keptEvent) {
