@@ -83,7 +83,7 @@ bench-suite: build rivals ## measure the AEP scenarios beside floors and rivals 
 $(SMALL_BENCHES): bench-%: build
 	bin/sluicebench $* $(COMMON) --rounds $(ROUNDS)
 
-bench-serial: ## measure the CPU of an event in steps that only one core can do (2 minutes)
+bench-serial: ## measure the CPU of an event in steps that only one core can do (3 minutes)
 bench-neighbours: ## measure what one noisy fleet costs the others (3 minutes)
 bench-board: ## measure viewers of the session list (3 minutes)
 bench-chat: ## measure 1,000 streamed replies, with and without joining (90 seconds)

@@ -5,11 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
 	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/server"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
@@ -18,35 +24,93 @@ const (
 	// under way, its fleet always has more waiting than the relay admits.
 	floodEvents  = 256
 	floodTimeout = time.Minute
+	// teamStride separates the numbers of two teams' events. Every 200th number is a question, so
+	// if the teams took turns, one of them would ask all. A prime keeps them from asking in step.
+	teamStride = 1_000_003
+
+	// probeBytes is about what a saturated commit writes.
+	probeBytes = 128 << 10
+	probeCount = 21
 )
 
-// saturate is the runner.Load.Open of a relay with a history and no consumers. Each team
-// publishes to a fleet of its own as fast as the relay acknowledges. At a fixed rate, commits
-// would be small, and their fixed cost would count as the events'.
-func (m Serial) saturate(ctx context.Context, t *runner.Trial) (runner.Play, error) {
-	shape, addr := m.shape(), t.Server.Addr
+// saturation is a load for a relay with a history and no consumers. Each team publishes to a
+// fleet of its own as fast as the relay acknowledges. At a fixed rate, commits would be small,
+// and their fixed cost would count as the events'.
+type saturation struct {
+	part, title  string
+	shape        Shape
+	historyBytes int64
+	length       time.Duration
+}
+
+func (s saturation) setting() string { return "SLUICE_HISTORY=" + units.FormatSize(s.historyBytes) }
+
+func (s saturation) note() string {
+	return fmt.Sprintf("With %s, synced, %d sessions in %d fleets publish the teams' events in random order, as fast as the relay acknowledges them. "+
+		"There are no consumers, and the publishers run on the same machine.", s.setting(), s.shape.Agents, s.shape.Teams)
+}
+
+func (s saturation) load() runner.Load {
+	relay := serialRelay(s.shape)
+	relay.Env = append(relay.Env, s.setting())
+	relay.Prepare = setup{contestant: Plain.contestant(sluiceDelay), form: Plain, shape: s.shape}.writeAccess
+	return runner.Load{Name: s.title, Servers: []server.Spec{relay}, Open: s.open}
+}
+
+func (s saturation) open(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+	syncTime, err := probeSync(t.Server.Dir)
+	if err != nil {
+		return nil, err
+	}
+	shared, err := newEvents(s.shape)
+	if err != nil {
+		return nil, err
+	}
+	addr := t.Server.Addr
 	publishing, stop := context.WithCancelCause(ctx)
 	var teams sync.WaitGroup
 	t.Close(func() {
 		stop(nil)
 		teams.Wait()
 	})
-	for team := range shape.Teams {
-		events, err := newEvents(shape) // slow, so it must not count as warm-up
-		if err != nil {
-			return nil, err
-		}
-		teams.Go(func() { stop(flood(publishing, addr, events, shape, team)) })
+	for team := range s.shape.Teams {
+		own := *shared
+		own.seq = slices.Clone(shared.seq)
+		teams.Go(func() { stop(flood(publishing, addr, &own, s.shape, team)) })
 	}
-	pause(publishing, m.Length)
+	pause(publishing, s.length)
 	return func(ctx context.Context) error {
 		var p cpuProfile
-		err := p.fetch(t, "serial-history", m.Length)
+		err := p.fetch(t, "serial-"+s.part, s.length)
 		if err := errors.Join(err, context.Cause(publishing)); err != nil {
 			return err
 		}
-		return p.record(ctx, t, true)
+		stop(nil) // reading the profile needs the cores
+		return p.recordStored(ctx, t, s.title, syncTime+t.Options.Distance.Sync)
 	}, context.Cause(publishing)
+}
+
+// probeSync returns the median time that a directory's disk takes to sync a commit. No CPU profile
+// shows that, and the relay's own figure includes its waits for saves and for a core.
+func probeSync(dir string) (time.Duration, error) {
+	f, err := os.Create(filepath.Join(dir, "probe"))
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	commit := make([]byte, probeBytes)
+	var times []float64
+	for range probeCount {
+		if _, err := f.WriteAt(commit, 0); err != nil { // in place, as a WAL is reused
+			return 0, err
+		}
+		began := time.Now()
+		if err := f.Sync(); err != nil {
+			return 0, err
+		}
+		times = append(times, float64(time.Since(began)))
+	}
+	return time.Duration(results.Median(times)), nil
 }
 
 // flood publishes the events of a team's agents on one socket until ctx ends.
@@ -60,7 +124,7 @@ func flood(ctx context.Context, addr string, events *events, shape Shape, team i
 	var text []byte
 	for number := 0; ctx.Err() == nil; burst = burst[:0] {
 		for range floodEvents {
-			cue, pattern, random := events.draw(number*shape.Teams + team)
+			cue, pattern, random := events.draw(team*teamStride + number)
 			agent := team*shape.teamSize() + int(cue.Source)%shape.teamSize()
 			text = events.appendText(text[:0], number, agent, pattern, random)
 			burst = load.AppendMessage(burst, text)

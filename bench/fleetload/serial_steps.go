@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,8 +20,14 @@ const sampleTime = 10 * time.Millisecond
 type serialStep struct {
 	title   string
 	history bool     // only a relay with a history has it
+	syncs   bool     // it also waits for the disk at each commit
 	methods []string // as a profile names them, without the module
 }
+
+const (
+	writerMethod     = "internal/aep/history.(*Journal).write"
+	sqliteLockMethod = "internal/aep/history/historystore.(*Log).asWriter"
+)
 
 // serialSteps has what every event passes, unless a rate limit is set. The
 // sessions' locks are not among them, because they have 64 shards. Immutable.
@@ -34,7 +41,8 @@ var serialSteps = []serialStep{
 	{title: "the journal's lock", history: true, methods: []string{
 		"internal/aep/history.(*Journal).submit", "internal/aep/history.(*Journal).HasRoom", "internal/aep/history.(*Journal).Flush",
 	}},
-	{title: "the history's writer", history: true, methods: []string{"internal/aep/history.(*Journal).write"}},
+	{title: "the history's writer", history: true, syncs: true, methods: []string{writerMethod}},
+	{title: "SQLite's lock, for commits and saves", history: true, syncs: true, methods: []string{sqliteLockMethod}},
 	// The follower waits for what a save does between two batches, so they are one step.
 	{title: "the history's follower, which also does the first four", history: true, methods: []string{
 		"internal/aep/history.(*follower).run", "internal/aep/history.(*Journal).betweenBatches",
@@ -49,46 +57,78 @@ var matching = serialStep{title: "not serial: matching, which loops repeat; all 
 var (
 	profileSamples = results.Measure{Name: "samples", Unit: results.Count}
 	serialCeiling  = results.Measure{Name: "ceiling that the longest step sets, events/s", Unit: results.Count}
+	lowerCeiling   = results.Measure{Name: "ceiling if the writer waits for every save, events/s", Unit: results.Count}
 	storedRate     = results.Measure{Name: "stored events/s", Unit: results.Count}
 	commitEvents   = results.Measure{Name: "events in a commit", Unit: results.Count}
+	diskWait       = results.Measure{Name: "wait for the disk per event", Unit: results.Nanos}
+	reloadRate     = results.Measure{Name: "summaries loaded again per 1,000 events", Unit: results.Count}
 )
 
-// record records the time of each step, their total, and the rate that they allow or,
-// with a history, that the relay has reached.
-func (p cpuProfile) record(ctx context.Context, t *runner.Trial, history bool) (err error) {
-	title := serialInMemory
-	if history {
-		title = serialSaturated
+// recordInMemory records the steps of a relay without a history, and the rate that they allow.
+func (p cpuProfile) recordInMemory(ctx context.Context, t *runner.Trial) error {
+	steps := slices.DeleteFunc(slices.Clone(serialSteps), func(s serialStep) bool { return s.history })
+	times, err := p.recordSteps(ctx, t, serialInMemory, steps, matching)
+	if err != nil {
+		return err
 	}
-	add := func(step serialStep) (took time.Duration) {
-		if err == nil {
-			took, err = p.timeIn(ctx, step.methods)
+	t.Record(serialInMemory, serialCeiling.Of(p.events/longestStep(steps, times, 0).Seconds()))
+	return nil
+}
+
+// recordStored records the steps of a relay with a history, the rate that it has reached, and
+// those that the steps allow if each commit waits for syncTime.
+func (p cpuProfile) recordStored(ctx context.Context, t *runner.Trial, title string, syncTime time.Duration) error {
+	times, err := p.recordSteps(ctx, t, title, serialSteps)
+	if err != nil {
+		return err
+	}
+	writerAndSaves, err := p.timeIn(ctx, []string{writerMethod, sqliteLockMethod})
+	if err != nil {
+		return err
+	}
+	wait := time.Duration(p.commits) * syncTime
+	longest := longestStep(serialSteps, times, wait)
+	t.Record(title,
+		storedRate.Of(p.events/p.seconds),
+		commitEvents.Of(p.events/p.commits),
+		reloadRate.Of(1000*p.reloads/p.events),
+		diskWait.Of(float64(wait)/p.events),
+		lowerCeiling.Of(p.events/max(longest, writerAndSaves+wait).Seconds()),
+		serialCeiling.Of(p.events/longest.Seconds()),
+	)
+	return nil
+}
+
+// recordSteps records the CPU time of each serial step, of them all, of some other work, and of
+// the whole relay. It returns the times in that order.
+func (p cpuProfile) recordSteps(ctx context.Context, t *runner.Trial, title string, steps []serialStep, others ...serialStep) ([]time.Duration, error) {
+	all := serialStep{title: "all serial steps"}
+	for _, step := range steps {
+		all.methods = append(all.methods, step.methods...)
+	}
+	var times []time.Duration
+	for _, step := range slices.Concat(steps, []serialStep{all}, others, []serialStep{{title: "the whole relay"}}) {
+		took, err := p.timeIn(ctx, step.methods)
+		if err != nil {
+			return nil, err
 		}
-		if err == nil {
-			t.Record(title+": "+step.title, results.CPUPerEvent.Of(float64(took)/p.events), profileSamples.Of(float64(took/sampleTime)))
+		t.Record(title+": "+step.title, results.CPUPerEvent.Of(float64(took)/p.events), profileSamples.Of(float64(took/sampleTime)))
+		times = append(times, took)
+	}
+	return times, nil
+}
+
+// longestStep returns how long the longest step takes, given their CPU times and the wait for the disk.
+func longestStep(steps []serialStep, times []time.Duration, wait time.Duration) time.Duration {
+	longest := sampleTime
+	for i, step := range steps {
+		took := times[i]
+		if step.syncs {
+			took += wait
 		}
-		return took
+		longest = max(longest, took)
 	}
-	all, longest := serialStep{title: "all serial steps"}, sampleTime
-	for _, step := range serialSteps {
-		if history || !step.history {
-			longest = max(longest, add(step))
-			all.methods = append(all.methods, step.methods...)
-		}
-	}
-	add(all)
-	if !history {
-		add(matching)
-	}
-	add(serialStep{title: "the whole relay"})
-	switch {
-	case err != nil:
-	case history:
-		t.Record(title, storedRate.Of(p.events/p.seconds), commitEvents.Of(p.events/p.commits))
-	default:
-		t.Record(title, serialCeiling.Of(p.events/longest.Seconds()))
-	}
-	return err
+	return longest
 }
 
 // accounted finds the total in the output of pprof, which gives 0 no unit.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/bench/results"
 	"github.com/sluice-relay/sluice/bench/runner"
@@ -27,9 +28,9 @@ func TestSerialReportsEachStep(t *testing.T) {
 	}
 	out := run.Markdown()
 	for _, step := range serialSteps {
-		want := 2
+		want := 3
 		if step.history {
-			want = 1
+			want = 2
 		}
 		if got := strings.Count(out, step.title); got != want {
 			t.Errorf("%d rows of %s, want %d", got, step.title, want)
@@ -43,9 +44,21 @@ func TestSerialReportsEachStep(t *testing.T) {
 	}
 }
 
-func TestSerialRefusesABadRate(t *testing.T) {
-	if _, err := (Serial{}).Benchmark(); !errors.Is(err, runner.ErrOptions) {
-		t.Errorf("got %v", err)
+func TestSerialRefusesBadOptions(t *testing.T) {
+	for _, m := range []Serial{{}, {Rate: 1, Only: []string{"histroy"}}} {
+		if _, err := m.Benchmark(); !errors.Is(err, runner.ErrOptions) {
+			t.Errorf("%+v gives %v", m, err)
+		}
+	}
+}
+
+func TestOnlyStepsThatSyncWaitForTheDisk(t *testing.T) {
+	steps := []serialStep{{syncs: true}, {}}
+	times := []time.Duration{5 * time.Second, 7 * time.Second}
+	for wait, want := range map[time.Duration]time.Duration{time.Second: 7 * time.Second, 3 * time.Second: 8 * time.Second} {
+		if got := longestStep(steps, times, wait); got != want {
+			t.Errorf("with a wait of %v, the longest step takes %v, want %v", wait, got, want)
+		}
 	}
 }
 
