@@ -52,6 +52,22 @@ func TestAnOwnerThatLeavesMemoryDuringAWaitStillHolds(t *testing.T) {
 	})
 }
 
+// R1601, R3021
+func TestATrimAsksForTheSaveOfTheOwnersThatItKeeps(t *testing.T) {
+	aeptest.WithFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *aeptest.FileRig) {
+		r.LoadPeople(true)
+		r.StartPost("ann-agent", aeptest.StartOf("a", "s")).WantSoon(" 202 ")
+		summaries := r.Hub.Find("blue").Summaries
+		if dropped, _ := summaries.TrimTo(0); dropped != 0 {
+			t.Fatal("an unsaved owner has left memory")
+		}
+		r.Elapse(2 * time.Second)
+		if dropped, _ := summaries.TrimTo(0); dropped != 1 {
+			t.Error("the summary is still unsaved")
+		}
+	})
+}
+
 // R3026
 func TestASocketAsksAndGetsCommandsWhileItsFleetIsHeld(t *testing.T) {
 	r := aeptest.NewRightsRig(t)
