@@ -39,6 +39,7 @@ func (f *follower) begin(state State, reread context.CancelCauseFunc) error {
 		return f.beginWithOldest(start)
 	}
 	s.savedAt = time.Now()
+	s.restUntil = time.Time{}
 	s.retry = false
 	start.Saves = true
 	start.Catalog = f.log.catalog

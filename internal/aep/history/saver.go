@@ -19,6 +19,11 @@ const (
 	// after 1/saveShare of the log's size or age, so that retention seldom has to ask for one.
 	saveBytes = 16 << 20
 	saveShare = 8
+	// A catalog's saves share one write lock with the commits. Each rewrites every changed summary,
+	// so its cost follows the sessions, and not the events. After a save, the saver therefore rests:
+	// for restFactor times as long as it took, the events' size makes no save due below restBytes.
+	restFactor = 9
+	restBytes  = 32 << 20
 	// longestUnsaved bounds the wait on a quiet relay.
 	longestUnsaved = 10 * time.Minute
 	savePoll       = time.Second
@@ -87,7 +92,8 @@ type saver struct {
 	checkpointID uint64
 	number       uint64 // of the last mark
 	savedAt      time.Time
-	retry        bool // a save has failed, or the sink has asked for one
+	restUntil    time.Time // see restFactor
+	retry        bool      // a save has failed, or the sink has asked for one
 	// The erasures as of the start of the latest save, and of the latest complete save.
 	cutErasures, savedErasures Erasures
 	// reread ends the follower's Follow, so that it loads the checkpoint again.
@@ -104,6 +110,7 @@ func (s *saver) note(end Cursor, records []Record, state State) {
 			s.wake.send()
 		}
 	}
+	// A saver that rests must wake too, or it would notice the other reasons only at its next poll.
 	if s.bytes.Add(bytes) >= dueBytes(state) {
 		s.wake.send()
 	}
@@ -206,10 +213,15 @@ func (j *Journal) saveIfDue(now bool) error {
 	if !asked && !j.isDueLocked(now) {
 		return nil
 	}
+	began := time.Now()
 	err := j.saveLocked(turn == SaveWhole)
 	s.retry = err != nil
 	switch {
 	case err == nil:
+		// JetStream trims without asking for a save, and a start's saves free the evicted summaries.
+		if hasCatalog && !restoring {
+			s.restUntil = s.savedAt.Add(j.restAfter(s.savedAt.Sub(began)))
+		}
 		j.countSave(&j.stats.Saves)
 		j.noteFailing(&j.stats.SaveFailing, false)
 	case errors.Is(err, ErrBehind), j.ctx.Err() != nil:
@@ -228,6 +240,18 @@ func (j *Journal) saveIfDue(now bool) error {
 		j.discardLocked()
 	}
 	return err
+}
+
+// restAfter returns how long to rest after a save that has just ended.
+//
+// After a rest, a save may begin only when a trim asks for it. The log can then take twice
+// dueBytes before publishers wait (R2601). If that much arrives during a save, as with a slow disk
+// and a noisy fleet, the next save must not begin any later.
+func (j *Journal) restAfter(took time.Duration) time.Duration {
+	if j.saver.bytes.Load() >= 2*dueBytes(j.State()) {
+		return 0
+	}
+	return restFactor * took
 }
 
 // releaseTrims keeps ingest and erasure from waiting for a save that fails (R2603).
@@ -255,7 +279,11 @@ func (j *Journal) noteFailing(field *bool, failing bool) {
 func (j *Journal) isDueLocked(now bool) bool {
 	s, state := &j.saver, j.State()
 	bytes := s.bytes.Load()
-	if s.retry || s.deleted.Load() != 0 || bytes >= dueBytes(state) {
+	due := dueBytes(state)
+	if time.Now().Before(s.restUntil) {
+		due = restBytes
+	}
+	if s.retry || s.deleted.Load() != 0 || bytes >= due {
 		return true
 	}
 	longest := longestUnsaved

@@ -18,8 +18,8 @@ const (
 	// longestWait is the same for an append. It is well within what a request may wait.
 	longestWait = 5 * time.Second
 	// While trims wait for a save, the log may exceed its size limit by 1/excessShare, up to
-	// maxExcessBytes. That is twice what a journal appends between two saves, so a noisy fleet
-	// causes no extra saves, however small its share is.
+	// maxExcessBytes. That is twice what makes a journal's save due, so a noisy fleet causes
+	// no more saves than that, however small its share is.
 	excessShare    = 4
 	maxExcessBytes = 32 << 20
 )
