@@ -122,6 +122,8 @@ func TestWhatACommitHolds(t *testing.T) {
 		backlog("a", 8), []event{{"quiet", "q", "x", "q0", 0}, {"quiet", "q", "y", "q1?", 0}})
 	f("a question passes its own fleet's backlog", "q? a0, a1, a2, a3, a4, a5; a6, a7",
 		backlog("a", 8), []event{{"busy", "q", "q", "q?", 0}})
+	f("of equal questions, that of the fleet which has waited longer goes first", "p?, q?, a0, a1, a2, a3, a4, a5; x, a6, a7",
+		backlog("a", 8), []event{{"p", "x", "x", "x", 0}, {"q", "q", "q", "q?", 0}, {"p", "p", "p", "p?", 0}})
 	f("a question stays behind its connection", "a0, a1, a2, a3, a4, a5; a6, a7 q?",
 		backlog("a", 8), []event{{"busy", "a", "q", "q?", 0}})
 	f("a question stays behind its session", "a0, a1, a2, a3, a4, a5; a6, a7 q?",
