@@ -85,6 +85,7 @@ func (t *totals) largestFirst(measure func(size) int64) []holder {
 
 // oldestOf returns a holder's oldest rows that are not spared. It returns at least one if there is
 // any, and more until they add up to atLeast bytes, pass the number upTo, or the known tags end.
+// A large row ends them too: a step takes it only if it is due, so what follows is often read in vain.
 func (t *totals) oldestOf(c *sqldb.Conn, h holder, atLeast int64, upTo uint64) ([]oldRow, error) {
 	end := min(t.spared, t.last+1)
 	if h.name == markersHolder { // a marker hides its session until that is erased
@@ -96,9 +97,15 @@ func (t *totals) oldestOf(c *sqldb.Conn, h holder, atLeast int64, upTo uint64) (
 	}
 	isEnough := func(r oldRow) bool {
 		atLeast -= r.size.bytes
-		return atLeast <= 0 || r.number > upTo
+		return atLeast <= 0 || r.number > upTo || r.size.packed >= sqldb.PageBytes
 	}
 	from := h.dropped.Batch + 1
+	if number, ok := t.tags.knownFirst(h.name, from, end); ok { // saves asking for the run
+		rows, err := t.rowsOf(c, h.name, number, min(number+runRows, end), isEnough)
+		if err != nil || len(rows) > 0 {
+			return rows, err
+		}
+	}
 	for run := int64(from) - runRows; ; {
 		err := c.Row("SELECT first FROM runs WHERE holder = ? AND first > ? ORDER BY first LIMIT 1", []any{h.name, run}, &run)
 		if errors.Is(err, sql.ErrNoRows) {
@@ -115,9 +122,14 @@ func (t *totals) oldestOf(c *sqldb.Conn, h holder, atLeast int64, upTo uint64) (
 
 // rowsOf is oldestOf for the numbers in [from, end).
 func (t *totals) rowsOf(c *sqldb.Conn, holder string, from, end uint64, isEnough func(oldRow) bool) (rows []oldRow, err error) {
-	const query = selectOldRows + "WHERE number IN " + listedNumbers + " AND " + holderColumn + " = ? ORDER BY number"
+	const (
+		one     = selectOldRows + "WHERE number = ? AND " + holderColumn + " = ?"
+		several = selectOldRows + "WHERE number IN " + listedNumbers + " AND " + holderColumn + " = ? ORDER BY number"
+	)
+	var enough bool
 	take := func(r oldRow) (bool, error) {
-		if isEnough(r) {
+		enough = isEnough(r)
+		if enough {
 			return true, errEnough
 		}
 		return true, nil
@@ -125,8 +137,13 @@ func (t *totals) rowsOf(c *sqldb.Conn, holder string, from, end uint64, isEnough
 	for from < end && len(rows) == 0 && err == nil {
 		var numbers []uint64
 		numbers, from, err = t.tags.find(c, holder, from, end)
-		if len(numbers) > 0 {
-			rows, err = selectRows(c, query, []any{listOf(numbers), holder}, take)
+		if len(numbers) > 0 { // a list costs SQLite a temporary table, and the first row is often enough
+			rows, err = selectRows(c, one, []any{numbers[0], holder}, take)
+		}
+		if len(numbers) > 1 && !enough && err == nil {
+			var more []oldRow
+			more, err = selectRows(c, several, []any{listOf(numbers[1:]), holder}, take)
+			rows = append(rows, more...)
 		}
 	}
 	return rows, err

@@ -3,6 +3,7 @@ package historystore
 import (
 	"database/sql"
 	"hash/crc32"
+	"slices"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
@@ -51,6 +52,25 @@ func (g *rowTags) find(c *sqldb.Conn, holder string, from, end uint64) (numbers 
 		}
 	}
 	return numbers, next, nil
+}
+
+// knownFirst returns the first number in [from, end) that may be a holder's row, if the tags up to
+// there are known and it is near.
+func (g *rowTags) knownFirst(holder string, from, end uint64) (number uint64, ok bool) {
+	want := tagOf([]byte(holder))
+	end = min(end, from+runRows)
+	for number = from; number < end; {
+		place := number % blockRows
+		tags := g.blocks[number-place]
+		if place >= uint64(len(tags)) {
+			break
+		}
+		if i := slices.Index(tags[place:], want); i >= 0 {
+			return number + uint64(i), number+uint64(i) < end
+		}
+		number += uint64(len(tags)) - place
+	}
+	return 0, false
 }
 
 // readBlock keeps and returns the tags of the block that begins at first, at least up to the number end.
