@@ -122,11 +122,10 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 		m.key, _ = runKey(ev)
 		if w := a.begin(); !w.isClosed(m, seen) {
 			m.name = runName(ev)
-			w.runs, _ = putBoundary(w.runs, m, maxOpenRuns)
+			w.put(&w.runs, m, maxOpenRuns)
 			if isLatest {
 				w.lastRun = m.key
 			}
-			w.measure()
 		}
 	case "tool.requested":
 		if isLatest { // a call that arrives out of order may have ended already
@@ -206,16 +205,14 @@ func (w *work) isClosed(m boundary, seen bool) bool {
 
 func (w *work) close(c boundary) {
 	w.remove(c.closes)
-	var dropped stream.Sequence
-	if w.closings, dropped = putBoundary(w.closings, c, maxClosings); w.settled.Less(dropped) {
-		w.settled = dropped
-	}
+	dropped := w.put(&w.closings, c, maxClosings)
+	raise(&w.settled, dropped)
 }
 
 func (w *work) remove(closed func(boundary) bool) {
-	w.runs, w.questions = slices.DeleteFunc(w.runs, closed), slices.DeleteFunc(w.questions, closed)
-	w.tools = slices.DeleteFunc(w.tools, closed)
-	w.measure()
+	w.dropFunc(&w.runs, closed)
+	w.dropFunc(&w.questions, closed)
+	w.dropFunc(&w.tools, closed)
 }
 
 // noteRun remembers which of several open runs an event belongs to. w may be nil.
@@ -239,9 +236,11 @@ func (w *work) run() (name string) {
 	return name
 }
 
+// measure counts textBytes anew. That costs a cache miss for each open question, so the usual
+// changes adjust the count instead.
 func (w *work) measure() {
 	w.textBytes = 0
-	for _, list := range [...][]boundary{w.questions, w.runs, w.tools} {
+	for _, list := range [...][]boundary{w.questions, w.runs, w.closings, w.tools, w.reruns} {
 		for i := range list {
 			w.textBytes += list[i].textBytes()
 		}
@@ -255,25 +254,44 @@ func (m *boundary) textBytes() int {
 	return len(m.name)
 }
 
-// putBoundary inserts m into a list of boundaries: events that open or close a run or question. Of
-// two with the same key (the hash of the run or question), the later stays. If the list is full, it
-// drops the earliest boundary and returns its position.
-func putBoundary(list []boundary, m boundary, limit int) (_ []boundary, dropped stream.Sequence) {
-	if i := slices.IndexFunc(list, func(o boundary) bool { return o.key == m.key }); i >= 0 {
-		if !list[i].at.Less(m.at) {
-			return list, BeforeAll
+// put inserts m into one of w's lists. Of two boundaries with the same key (the hash of the run or
+// question), the later stays. If the list is full, it drops the earliest and returns its position.
+func (w *work) put(list *[]boundary, m boundary, limit int) (dropped stream.Sequence) {
+	if i := slices.IndexFunc(*list, func(o boundary) bool { return o.key == m.key }); i >= 0 {
+		if !(*list)[i].at.Less(m.at) {
+			return BeforeAll
 		}
-		list = slices.Delete(list, i, i+1)
+		w.drop(list, i)
 	}
-	i := len(list)
-	for i > 0 && m.at.Less(list[i-1].at) {
+	i := len(*list)
+	for i > 0 && m.at.Less((*list)[i-1].at) {
 		i--
 	}
-	if list = slices.Insert(list, i, m); len(list) <= limit {
-		return list, BeforeAll
+	*list = slices.Insert(*list, i, m)
+	w.textBytes += m.textBytes()
+	if len(*list) <= limit {
+		return BeforeAll
 	}
-	dropped = list[0].at
-	return slices.Delete(list, 0, 1), dropped
+	dropped = (*list)[0].at
+	w.drop(list, 0)
+	return dropped
+}
+
+// drop removes a boundary from one of w's lists.
+func (w *work) drop(list *[]boundary, i int) {
+	w.textBytes -= (*list)[i].textBytes()
+	*list = slices.Delete(*list, i, i+1)
+}
+
+// dropFunc is drop for each boundary that matches.
+func (w *work) dropFunc(list *[]boundary, matches func(boundary) bool) {
+	*list = slices.DeleteFunc(*list, func(m boundary) bool {
+		if !matches(m) {
+			return false
+		}
+		w.textBytes -= m.textBytes()
+		return true
+	})
 }
 
 // keptQuestion returns what a summary keeps of a question: the event itself, or for a large one

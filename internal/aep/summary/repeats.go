@@ -53,8 +53,7 @@ func (w *work) ask(ev *aep.Event, m boundary) {
 	if m.event != ev {
 		m.name = aep.WordingOf(ev.Text())
 	}
-	w.questions, _ = putBoundary(w.questions, m, maxOpenQuestions)
-	w.measure()
+	w.put(&w.questions, m, maxOpenQuestions)
 }
 
 // takeRepeat reports whether ev, an agent's question to a person, has the id of a question that is

@@ -38,7 +38,7 @@ func (w *work) noteRerun(key uint64, ev *aep.Event) {
 	if len(w.reruns) >= maxReruns {
 		w.dropUnusedReruns()
 	}
-	w.reruns, _ = putBoundary(w.reruns, boundary{at: PositionOf(ev), key: key, name: rerunName}, maxReruns)
+	w.put(&w.reruns, boundary{at: PositionOf(ev), key: key, name: rerunName}, maxReruns)
 }
 
 // dropUnusedReruns removes the recorded starts and repeats that concern no open question.
@@ -50,7 +50,7 @@ func (w *work) dropUnusedReruns() {
 			used[repeatKey(q.key)] = true
 		}
 	}
-	w.reruns = slices.DeleteFunc(w.reruns, func(m boundary) bool { return !used[m.key] })
+	w.dropFunc(&w.reruns, func(m boundary) bool { return !used[m.key] })
 }
 
 // rerunEpoch returns 0 for an unknown key.

@@ -25,7 +25,7 @@ func (w *work) startTool(ev *aep.Event, m boundary) {
 		m.run = run
 	}
 	if len(w.tools) == maxOpenTools {
-		w.dropTool(0)
+		w.drop(&w.tools, 0)
 	}
 	w.tools, w.textBytes = append(w.tools, m), w.textBytes+m.textBytes()
 }
@@ -38,18 +38,13 @@ func (w *work) endTool(ev *aep.Event, end boundary) {
 		return
 	}
 	if len(w.tools) == 1 && ev.Type() != "tool.denied" { // only a denial may come without a request
-		w.dropTool(0)
+		w.drop(&w.tools, 0)
 		return
 	}
 	name := toolOf(ev)
 	if i := slices.IndexFunc(w.tools, func(m boundary) bool { return m.at.Less(end.at) && m.tool() == name }); i >= 0 {
-		w.dropTool(i)
+		w.drop(&w.tools, i)
 	}
-}
-
-func (w *work) dropTool(i int) {
-	w.textBytes -= w.tools[i].textBytes()
-	w.tools = slices.Delete(w.tools, i, i+1)
 }
 
 // tool returns the name of an open call's tool.
