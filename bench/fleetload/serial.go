@@ -157,7 +157,8 @@ func (m Serial) inMemory(ctx context.Context, t *runner.Trial) (runner.Play, err
 
 // cpuProfile is a profile of the relay, and what the relay did meanwhile.
 type cpuProfile struct {
-	file string
+	file       string
+	indexBytes float64 // of the summaries and the history's index, at the end
 	progress
 }
 

@@ -85,6 +85,10 @@ func (s saturation) open(ctx context.Context, t *runner.Trial) (runner.Play, err
 		if err := errors.Join(err, context.Cause(publishing)); err != nil {
 			return err
 		}
+		p.indexBytes, err = t.Server.Metric("sluice_index_bytes")
+		if err != nil {
+			return err
+		}
 		stop(nil) // reading the profile needs the cores
 		return p.recordStored(ctx, t, s.title, syncTime+t.Options.Distance.Sync)
 	}, context.Cause(publishing)

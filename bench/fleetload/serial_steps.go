@@ -61,6 +61,7 @@ var (
 	storedRate     = results.Measure{Name: "stored events/s", Unit: results.Count}
 	commitEvents   = results.Measure{Name: "events in a commit", Unit: results.Count}
 	diskWait       = results.Measure{Name: "wait for the disk per event", Unit: results.Nanos}
+	summaryMemory  = results.Measure{Name: "memory of the summaries and the index", Unit: results.Bytes}
 	reloadRate     = results.Measure{Name: "summaries loaded again per 1,000 events", Unit: results.Count}
 )
 
@@ -91,6 +92,7 @@ func (p cpuProfile) recordStored(ctx context.Context, t *runner.Trial, title str
 	t.Record(title,
 		storedRate.Of(p.events/p.seconds),
 		commitEvents.Of(p.events/p.commits),
+		summaryMemory.Of(p.indexBytes),
 		reloadRate.Of(1000*p.reloads/p.events),
 		diskWait.Of(float64(wait)/p.events),
 		lowerCeiling.Of(p.events/max(longest, writerAndSaves+wait).Seconds()),
