@@ -6,8 +6,8 @@ import (
 )
 
 // manyReloads is the share of events at which reloads slow the relay notably, since each costs
-// as much as applying several events.
-const manyReloads = 0.1
+// as much as applying twenty events.
+const manyReloads = 0.02
 
 // checkSummaries warns while the summaries of active sessions do not fit into memory (R1602).
 func (d *doctor) checkSummaries(context.Context) finding {

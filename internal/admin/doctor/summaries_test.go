@@ -60,7 +60,7 @@ func TestSummariesVerdicts(t *testing.T) {
 	f("", OK, "")
 	f(durable+inCluster, OK, "")
 	f(durable, Skip, "") // 1.5.0
-	f(ratio+"0.09", OK, "")
-	f(ratio+"0.1", Warn, "raise SLUICE_HISTORY")
-	f(ratio+"0.1\nsluice_summaries_memory_bound 1", Warn, "raise the memory limit")
+	f(ratio+"0.019", OK, "")
+	f(ratio+"0.02", Warn, "raise SLUICE_HISTORY")
+	f(ratio+"0.02\nsluice_summaries_memory_bound 1", Warn, "raise the memory limit")
 }
