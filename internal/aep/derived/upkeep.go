@@ -66,6 +66,10 @@ func (d *State) Upkeep() (due bool) {
 	return d.totalsAreDue() || d.hub.Summaries.NeedsSave() || due
 }
 
+// MayRest implements history.ItemSource. A summary with an owner can leave memory only once it is
+// saved, and until then it may hold its fleet back (R3021, R3022).
+func (d *State) MayRest() bool { return !d.hub.SummariesExceedMemory() }
+
 // MaxAge returns the history's maximum age, or 0. Only the journal's saver may call it.
 func (d *State) MaxAge() time.Duration { return d.log.MaxAge }
 

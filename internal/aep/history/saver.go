@@ -72,6 +72,8 @@ type ItemSource interface {
 	Discard()
 	// Upkeep drops what is too old, and reports whether that calls for a save.
 	Upkeep() (due bool)
+	// MayRest reports whether a save may be put off; see restFactor. It may overlap Apply.
+	MayRest() bool
 }
 
 // saver knows when a checkpoint is due, and where the last one ended. It saves while events
@@ -280,7 +282,7 @@ func (j *Journal) isDueLocked(now bool) bool {
 	s, state := &j.saver, j.State()
 	bytes := s.bytes.Load()
 	due := dueBytes(state)
-	if time.Now().Before(s.restUntil) {
+	if time.Now().Before(s.restUntil) && j.deriver.MayRest() {
 		due = restBytes
 	}
 	if s.retry || s.deleted.Load() != 0 || bytes >= due {

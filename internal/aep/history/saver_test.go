@@ -18,10 +18,12 @@ type savingNode struct {
 	*node
 	begun              atomic.Int64 // saves, apart from the start's
 	sinkAsks, trimAsks atomic.Bool
+	lacksMemory        atomic.Bool
 }
 
 func (n *savingNode) Apply(context.Context, []history.Record) {}
 func (n *savingNode) Upkeep() bool                            { return n.sinkAsks.Swap(false) }
+func (n *savingNode) MayRest() bool                           { return !n.lacksMemory.Load() }
 
 // UsageItems is called once in each save.
 func (n *savingNode) UsageItems(bool) []history.Item {
@@ -117,6 +119,10 @@ func TestWhatEndsTheRestAfterASave(t *testing.T) {
 	})
 	f("the sink, at the next batch", func(n *savingNode) {
 		n.sinkAsks.Store(true)
+		n.submit("a").is(nil)
+	})
+	f("a lack of memory, at the next batch", func(n *savingNode) {
+		n.lacksMemory.Store(true)
 		n.submit("a").is(nil)
 	})
 	f("a deletion", func(n *savingNode) {

@@ -137,4 +137,5 @@ func (stateless) Item(key history.ItemKey) history.Item                         
 func (stateless) Saved(history.Item)                                            {}
 func (stateless) Discard()                                                      {}
 func (stateless) Upkeep() bool                                                  { return false }
+func (stateless) MayRest() bool                                                 { return true }
 func (stateless) Committed(history.CommitReport)                                {}

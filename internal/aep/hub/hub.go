@@ -77,6 +77,7 @@ type Hub struct {
 	secondTexts       atomic.Int64
 	reruns            atomic.Int64
 	placesRefused     atomic.Int64
+	summariesExceed   atomic.Bool
 	retention         retention
 }
 

@@ -53,6 +53,10 @@ func (h *Hub) trimSummaries() (fleets []*Fleet, excess []int64) {
 	return fleets, excess
 }
 
+// SummariesExceedMemory reports whether the latest trim had to keep more summaries than the memory
+// limit allows. Any goroutine.
+func (h *Hub) SummariesExceedMemory() bool { return h.summariesExceed.Load() }
+
 // holdLargest decides which fleets may no longer add to the state that the relay cannot drop
 // when memory is short (R3022). That state is the usage totals, the records of what was counted
 // for each session, and some session summaries: summaries[i] bytes of them for fleets[i].

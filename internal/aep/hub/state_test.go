@@ -22,8 +22,12 @@ func TestTrimmedSessionsKeepTheirQuestionsAndOwners(t *testing.T) {
 	for i := range 8 { // fewer than max_sessions
 		r.AnswerToPost("ann-agent", aeptest.StartOf("a", fmt.Sprint("s", i)))
 	}
-	r.Hub.Memory = memory.Plan{Limit: 1 << 30, Buffers: 1 << 20, Budget: 8 << 10}
+	r.Hub.Memory = memory.Plan{Limit: 1 << 30, Buffers: 1 << 20, Budget: 4 << 10}
+	r.Hub.Summaries.FitMemory(r.Hub.Memory)
 	r.Hub.FitMemory(false)
+	if !r.Hub.SummariesExceedMemory() {
+		t.Error("the owners that were kept do not count as too many")
+	}
 	f := r.Hub.Find("blue")
 	if f.FirstEvent("asks") == nil || f.FirstEvent("s0") != nil {
 		t.Errorf("these buffers are left: %v", f.Buffers.List())
@@ -49,22 +53,6 @@ func TestAnOwnerThatLeavesMemoryDuringAWaitStillHolds(t *testing.T) {
 		}
 		r.Elapse(2 * time.Second)
 		reader.WantSoon("run.started", ownedByAnn)
-	})
-}
-
-// R1601, R3021
-func TestATrimAsksForTheSaveOfTheOwnersThatItKeeps(t *testing.T) {
-	aeptest.WithFile(t, historystore.Config{MaxBytes: 4 << 20}, func(t *testing.T, r *aeptest.FileRig) {
-		r.LoadPeople(true)
-		r.StartPost("ann-agent", aeptest.StartOf("a", "s")).WantSoon(" 202 ")
-		summaries := r.Hub.Find("blue").Summaries
-		if dropped, _ := summaries.TrimTo(0); dropped != 0 {
-			t.Fatal("an unsaved owner has left memory")
-		}
-		r.Elapse(2 * time.Second)
-		if dropped, _ := summaries.TrimTo(0); dropped != 1 {
-			t.Error("the summary is still unsaved")
-		}
 	})
 }
 

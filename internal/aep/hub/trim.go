@@ -15,7 +15,9 @@ const fitInterval = 50 * time.Millisecond
 func (h *Hub) FitMemory(short bool) (freed bool) {
 	if short || time.Since(h.fitted) >= fitInterval {
 		freed = h.trimTables(short)
-		h.holdLargest(h.trimSummaries())
+		fleets, excess := h.trimSummaries()
+		h.summariesExceed.Store(sumOf(excess) > 0)
+		h.holdLargest(fleets, excess)
 		h.fitted = time.Now()
 	}
 	return h.trimBuffers(short) || freed

@@ -36,7 +36,6 @@ type Set struct {
 	keeps                          atomic.Uint32 // a Keeping
 	loss                           atomic.Pointer[loss]
 	watched                        atomic.Bool
-	trimAwaitsSave                 atomic.Bool // see NeedsSave
 }
 
 func NewSet() *Set {

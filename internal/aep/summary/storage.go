@@ -131,12 +131,7 @@ func (t *Table) evictLocked(m *summary) {
 // are held in encoded form until then. They can be larger than their events, so on an idle relay
 // the history would not grow enough to trigger a save, and they would stay for minutes. The
 // threshold is 4 MiB, or less under a small memory limit.
-//
-// It also reports, once, that [Table.TrimTo] has had to keep summaries for their unsaved owners.
-// Their fleet may be held back until they are saved (R3022).
-func (s *Set) NeedsSave() bool {
-	return s.trimAwaitsSave.Swap(false) || s.spilled.Load() > s.plan.Fit(maxSpilledBytes)/16
-}
+func (s *Set) NeedsSave() bool { return s.spilled.Load() > s.plan.Fit(maxSpilledBytes)/16 }
 
 // Unsaved returns the sessions whose items have changed since they were saved, or all.
 func (t *Table) Unsaved(all bool) []string {

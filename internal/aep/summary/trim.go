@@ -15,28 +15,26 @@ func (t *Table) Bytes() int64 {
 func (t *Table) TrimTo(bytes int64) (dropped int, leftBytes int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	hasCatalog := t.set.keeping() == InCatalog
 	var spare []*summary
-	keepsOwner := false
 	for _, m := range t.byName {
-		_, claimed := t.claims[m.name]
-		own := m.ownership()
-		switch {
-		case claimed || len(m.questions()) > 0:
-		case hasCatalog && !m.unsaved, own.Owner == "" && own.Holder == "":
+		if t.canSpareLocked(m) {
 			spare = append(spare, m)
-		default:
-			keepsOwner = true
 		}
 	}
 	slices.SortFunc(spare, func(a, b *summary) int { return a.written.Compare(b.written) })
 	for ; dropped < len(spare) && t.bytes > bytes; dropped++ {
 		t.evictLocked(spare[dropped])
 	}
-	if t.bytes > bytes && keepsOwner && hasCatalog {
-		t.set.trimAwaitsSave.Store(true)
-	}
 	return dropped, t.bytes
+}
+
+func (t *Table) canSpareLocked(m *summary) bool {
+	if _, claimed := t.claims[m.name]; claimed || len(m.questions()) > 0 {
+		return false
+	}
+	own := m.ownership()
+	isCataloged := t.set.keeping() == InCatalog && !m.unsaved
+	return isCataloged || (own.Owner == "" && own.Holder == "")
 }
 
 // HasQuestion reports whether a session has an open question.
