@@ -14,7 +14,8 @@
 //     and before their effects.
 //   - TIMELINE-2: every event appears, as the start or end of a span or as its
 //     own line. An end without a start creates a span, which a late start
-//     completes. A second end becomes an event inside the span. The pieces of a
+//     completes. A second end becomes an event inside the span, unless it ends
+//     a subagent's further task (R4660). The pieces of a
 //     streamed reply and its whole text are one span.
 //   - TIMELINE-3: a span without an end is open, or unended once its parent has
 //     ended. A subagent with a run of its own goes by that run instead.

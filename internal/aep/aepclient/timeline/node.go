@@ -82,7 +82,8 @@ type Node struct {
 	rows  []render.Row // of any question
 	call  *Node        // the tool call that a question is about
 
-	ownRun *Node // the latest run that a delegation has caused
+	ownRun *Node  // the latest run that a delegation has caused
+	endRun string // the run that its end names
 }
 
 // Timeline is what happened in one session.

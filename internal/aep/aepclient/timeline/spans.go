@@ -212,7 +212,7 @@ func (w *treeBuilder) delegation(i *item) {
 	n := w.delegations[key]
 	if i.typ == "delegation.subagent.started" {
 		switch {
-		case n == nil || n.begun:
+		case n == nil || n.begun || n.endRun != i.run: // a late start is in the run of its end
 			n = w.add(w.parent(i), KindDelegation, i)
 		default:
 			w.begin(n, i)
@@ -233,6 +233,10 @@ func (w *treeBuilder) delegation(i *item) {
 	if n == nil {
 		n = w.unseen(w.parent(i), KindDelegation, i.name, i)
 		w.delegations[key] = n
+	}
+	isFurtherTask := n.ended && key.subject != "" && w.delegated[i.cause] == nil
+	if isFurtherTask { // no hook reports its start
+		n = w.unseen(w.parent(i), KindDelegation, i.name, i)
 	}
 	w.endOnce(n, i, StatusFinished)
 }

@@ -203,6 +203,7 @@ func (w *treeBuilder) begin(n *Node, i *item) {
 // end sets the end of a span.
 func (w *treeBuilder) end(n *Node, i *item, status Status) {
 	n.ended = true
+	n.endRun = i.run
 	n.Status = status
 	n.End = i.time
 	n.Outcome = i.words
