@@ -181,6 +181,8 @@ func (s *server) expire(run string, now time.Time) error {
 }
 
 // sendClaimed sends the logs in a claimed directory, and removes it if nothing remains.
+// Otherwise it backdates the directory, so that any adapter's next round finds it abandoned:
+// another may reach the relay although this one never does.
 func (s *server) sendClaimed(ctx context.Context, claimed string) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, adoptTimeout)
 	defer cancel()
@@ -188,7 +190,8 @@ func (s *server) sendClaimed(ctx context.Context, claimed string) (err error) {
 		err = errors.Join(err, s.sendLog(ctx, claimed, tool))
 	}
 	if err != nil {
-		return err
+		stale := modified(claimed).Add(-staleAfter)
+		return errors.Join(err, os.Chtimes(claimed, time.Time{}, stale))
 	}
 	return os.RemoveAll(claimed)
 }
@@ -207,7 +210,9 @@ func (s *server) sendLog(ctx context.Context, claimed string, tool *hooks.Tool) 
 		return err
 	}
 	s.endKilled(box, tool, filepath.Join(claimed, tool.Name+sessionsSuffix))
-	box.AwaitConnection(ctx) // which finds out whether the relay has lost delivered events
+	if box.AwaitConnection(ctx) { // which finds out whether the relay has lost delivered events
+		s.reached.Store(true)
+	}
 	err = box.Close(ctx)
 	if pending := box.Status().Pending; pending > 0 {
 		return fmt.Errorf("%d events of %s wait for the relay", pending, tool.Name)

@@ -23,7 +23,7 @@
 // A lock may not reach another machine, and an address on loopback never does. So the
 // record says where it is valid, and is touched while its adapter runs. An adapter keeps
 // what only it may write in its [RunDir] (place.go), and sends the logs that others have
-// abandoned (adopt.go).
+// abandoned (adopt.go). On a local file system, the lock alone says whether an adapter runs.
 //
 // # Other local users
 //

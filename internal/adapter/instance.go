@@ -36,6 +36,8 @@ type Instance struct {
 	Detached bool `json:"detached,omitempty"`
 	// Device is that of the [RunDir], as the adapter sees it. It is zero if place is.
 	Device uint64 `json:"device,omitempty"`
+	// FileSystem is the [platform.LocalFileSystem] of the [RunDir]. It is empty in 1.5.0 and earlier.
+	FileSystem string `json:"file_system,omitempty"`
 	place
 }
 

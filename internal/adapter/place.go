@@ -31,10 +31,14 @@ const (
 
 // Times that tests change.
 var (
-	recordCheck = time.Second // between an adapter's looks at its own record
-	touchAfter  = time.Minute
-	uptime      = platform.Uptime
+	recordCheck   = time.Second // between an adapter's looks at its own record
+	touchAfter    = time.Minute
+	uptime        = platform.Uptime
+	strandedAfter = time.Minute // see isStranded
 )
+
+// localFileSystem is replaced in tests, which cannot choose their file system.
+var localFileSystem = platform.LocalFileSystem
 
 // ErrNewSettings means that a detached adapter has stopped because the saved settings have
 // changed, as by "install" on another machine. The caller starts its successor.
@@ -87,7 +91,9 @@ func RunDir(dir string) string {
 // mayRun reports whether the adapter of a record may be alive, although its run directory
 // is not visibly locked. On one machine, a successor need not wait for staleAfter (R4750).
 func mayRun(run string, in Instance, touched, now time.Time) bool {
-	if !isFresh(touched, now) {
+	// Both must see the type: an NFS server's own adapter sees a local one, and its clients do not.
+	isLocal := in.FileSystem != "" && in.FileSystem == localFileSystem(run)
+	if isLocal || !isFresh(touched, now) {
 		return false
 	}
 	if in.Boot == here().Boot { // as in a container that was killed
@@ -205,7 +211,7 @@ func (s *server) removeRecord() {
 
 // keepRecord keeps the record fresh until ctx ends. If the run directory has gone to
 // another adapter, it stops this one and returns errReplaced (R4682). New
-// settings do the same with ErrNewSettings.
+// settings do the same with ErrNewSettings. A stranded adapter stops without an error.
 func (s *server) keepRecord(ctx context.Context) (err error) {
 	touched := time.Now().Round(0) // the wall clock also runs while the machine sleeps
 	tick.Every(recordCheck, ctx.Done(), func() {
@@ -217,6 +223,9 @@ func (s *server) keepRecord(ctx context.Context) (err error) {
 		switch {
 		case replaced || adopted:
 			err = errReplaced
+			s.stop()
+		case s.isStranded(time.Now()):
+			s.cfg.Log.Info("the adapter is idle and has never reached the relay, so it leaves its events to another")
 			s.stop()
 		case missing: // a command of 1.4.0 on another machine deletes it
 			_ = s.writeRecord() // the next tick tries again
@@ -233,6 +242,22 @@ func (s *server) keepRecord(ctx context.Context) (err error) {
 		}
 	})
 	return err
+}
+
+// isStranded reports whether the adapter is of no more use, as after a run in a sandbox
+// without a network, where no command could reach it to stop it (R4707).
+func (s *server) isStranded(now time.Time) bool {
+	if !s.cfg.Detached || s.runDir == s.cfg.Dir || s.reached.Load() {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, w := range s.workers {
+		if w.watchesProcess.Load() || w.heldCount.Load() > 0 {
+			return false
+		}
+	}
+	return now.Sub(*s.lastHook.Load()) >= strandedAfter
 }
 
 // hasNewSettings reports whether a detached adapter's successor would have other settings (R4706).

@@ -3,8 +3,11 @@
 package adapter
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -105,6 +108,7 @@ func TestKilledAdapterOfThisMachineIsSucceededAtOnce(t *testing.T) {
 			r.stop()
 			s := adopter(r)
 			in.place = c.place
+			in.FileSystem = "" // as on NFS, or from 1.5.0
 			if c.otherMount {
 				in.Device++
 			}
@@ -266,13 +270,17 @@ func TestAdoptedLogOutlastsAnOutageAndEndsKilledSessions(t *testing.T) {
 				must(t, err)
 				s.workers[testTool] = &worker{box: box}
 			}
+			previous := ""
 			for range 2 {
 				s.adoptAll(t.Context())
 				left, _ := filepath.Glob(filepath.Join(r.cfg.Dir, placesDir, "*"))
 				if len(left) != 1 {
 					t.Fatalf("subdirectories: %q", left)
 				}
-				setAge(t, left[0], time.Hour)
+				if left[0] == previous {
+					t.Error("the next round has not tried again")
+				}
+				previous = left[0]
 			}
 			var log []byte
 			segments, _ := filepath.Glob(filepath.Join(r.cfg.Dir, placesDir, "adopted*", logsDir, testTool, "*.ndjson"))
@@ -393,5 +401,106 @@ func TestSandboxWithoutLoopbackStartsNoAdapter(t *testing.T) {
 	leaveRecord(t, dir, place{here().Boot, "net:[1]"}, 0)
 	if _, err := makeRunDir(dir); err == nil || exists(here().subdir(dir)) {
 		t.Errorf("a subdirectory is made: %v", err)
+	}
+}
+
+// Covers R4750.
+func TestLockAloneDecidesOnALocalFileSystem(t *testing.T) {
+	t.Cleanup(func() { localFileSystem = platform.LocalFileSystem })
+	for name, c := range map[string]struct {
+		writer, reader string
+		locked, due    bool
+	}{
+		"a crash":              {writer: "ext", reader: "ext", due: true},
+		"a living neighbour":   {writer: "ext", reader: "ext", locked: true},
+		"an overlay on top":    {writer: "tmpfs", reader: "overlay"},
+		"the server's adapter": {writer: "ext"},
+		"a client's, or 1.5.0": {reader: "ext"},
+		"two clients":          {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			localFileSystem = func(string) string { return c.writer }
+			r := newRig(t).start()
+			r.stop()
+			dir := r.cfg.Dir
+			r.place = otherBoot
+			must(t, client.WritePrivateJSON(filepath.Join(dir, instanceFile), r.Instance))
+			localFileSystem = func(string) string { return c.reader }
+			if c.locked {
+				unlock, err := platform.LockPath(dir, platform.Exclusive, 0)
+				must(t, err)
+				defer unlock()
+			}
+			if run := RunDir(dir); (run == dir) != c.due {
+				t.Errorf("the run directory is %s", run)
+			}
+			must(t, makeDir(filepath.Join(dir, placesDir)))
+			if claimed, err := adopter(r).claim(dir, time.Now()); (claimed != "") != c.due || err != nil {
+				t.Errorf("claimed %q, error %v", claimed, err)
+			}
+		})
+	}
+}
+
+// Covers R4707.
+func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
+	for name, c := range map[string]struct {
+		process                                    hooks.Process
+		foreground, first, relay, recent, stranded bool
+	}{
+		"a sandbox":                    {stranded: true},
+		"an earlier sandbox's process": {process: hooks.Process{PID: 2, Start: "1@elsewhere"}, stranded: true},
+		"a living process":             {process: hooks.Process{PID: os.Getpid(), Start: thisProcess(t).Start}},
+		"a recent hook":                {recent: true},
+		"in the foreground":            {foreground: true},
+		"in the state directory":       {first: true},
+		"with a relay":                 {relay: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			if c.relay {
+				r.withRelay(testToken)
+			}
+			r.cfg.Detached = !c.foreground
+			s := adopter(r)
+			s.runDir = here().subdir(r.cfg.Dir)
+			if c.first {
+				s.runDir = r.cfg.Dir
+			}
+			defer s.closeWorkers()
+			origin, err := json.Marshal(hooks.Origin{Process: c.process})
+			must(t, err)
+			hook := httptest.NewRequest(http.MethodPost, "/", payload("SessionStart", ""))
+			hook.SetPathValue("tool", testTool)
+			hook.Header.Set(headerOrigin, string(origin))
+			now := time.Now()
+			s.serveHook(httptest.NewRecorder(), hook)
+			w := s.workers[testTool]
+			w.box.AwaitConnection(t.Context())
+			watched := make(chan struct{})
+			w.post(w.watchProcesses)
+			w.post(func() { close(watched) })
+			<-watched
+			if !c.recent {
+				now = time.Now().Add(strandedAfter)
+			}
+			if got := s.isStranded(now); got != c.stranded {
+				t.Errorf("stranded: %t", got)
+			}
+		})
+	}
+}
+
+// Covers R4707.
+func TestStrandedAdapterExitsAndLeavesItsLog(t *testing.T) {
+	shorten(t, &recordCheck)
+	shorten(t, &strandedAfter)
+	r := newRig(t)
+	leaveRecord(t, r.cfg.Dir, otherBoot, 0)
+	r.start().stop()
+	r.cfg.Detached = true
+	must(t, Run(t.Context(), r.cfg))
+	if !hasEvents(here().subdir(r.cfg.Dir)) {
+		t.Error("the log is gone")
 	}
 }

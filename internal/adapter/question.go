@@ -157,6 +157,7 @@ func (w *worker) probe(ctx context.Context, askRelay bool) (connected, answerabl
 // onRights starts over on what is known of the relay, which may have restarted with other
 // settings. Each connection has its own flag, so that a late response cannot set the next one's.
 func (w *worker) onRights(rights []string) {
+	w.server.reached.Store(true)
 	takesCommands := new(atomic.Bool)
 	takesCommands.Store(rights != nil) // a relay with grants has tokens
 	w.takesCommands.Store(takesCommands)

@@ -27,7 +27,7 @@ func TestOnlyTheFirstQuestionWaitsForTheRelaysSettings(t *testing.T) {
 
 // Covers R4254.
 func TestEachConnectionDecidesWhetherTheRelayIsAsked(t *testing.T) {
-	w := new(worker)
+	w := &worker{server: new(server)}
 	w.onRights([]string{"publish"})
 	if !w.takesCommands.Load().Load() {
 		t.Error("a relay with a grant is asked")

@@ -62,6 +62,7 @@ func refuse(w http.ResponseWriter, status int, reason string) {
 }
 
 func (s *server) serveHook(w http.ResponseWriter, r *http.Request) {
+	s.lastHook.Store(new(time.Now()))
 	tool := hooks.Lookup(r.PathValue("tool"))
 	if tool == nil {
 		refuse(w, http.StatusNotFound, `unknown tool: see "sluice adapter install --help"`)

@@ -65,7 +65,9 @@ type server struct {
 	refused refusals // has its own lock
 
 	// atomic
-	spare atomic.Pointer[bytes.Buffer] // see recycle
+	spare    atomic.Pointer[bytes.Buffer] // see recycle
+	lastHook atomic.Pointer[time.Time]    // the start, until a hook arrives
+	reached  atomic.Bool                  // the relay has accepted a connection
 
 	mu sync.Mutex
 	// guarded by mu
@@ -89,6 +91,7 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	defer unlock()
 	s.runDir = runDir
+	s.lastHook.Store(new(time.Now()))
 	s.leaveSubdir()
 	s.label = s.newLabel()
 	listener, err := listen(cfg)
@@ -98,7 +101,8 @@ func Run(ctx context.Context, cfg Config) error {
 	defer func() { _ = listener.Close() }()
 	s.self = Instance{
 		PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text(), Build: build,
-		SecretVariables: cfg.SecretVariables, Detached: cfg.Detached, Device: platform.Device(runDir), place: here(),
+		SecretVariables: cfg.SecretVariables, Detached: cfg.Detached,
+		Device: platform.Device(runDir), FileSystem: localFileSystem(runDir), place: here(),
 	}
 	defer s.removeRecord()
 	if err := errors.Join(saveHookKey(cfg), s.writeRecord()); err != nil {

@@ -74,11 +74,14 @@ func (w *worker) endWaits() {
 // it dead. By then the last hooks of an orderly exit have passed the queue.
 func (w *worker) watchProcesses() {
 	dead := map[hooks.Process]bool{}
+	visible := false
 	w.apply(w.mapper.EndKilled(func(p hooks.Process) bool {
 		if _, checked := dead[p]; !checked {
 			dead[p] = platform.ProcessEnded(p.PID, p.Start)
+			visible = visible || platform.ProcessVisible(p.Start)
 		}
 		return dead[p] && w.dead[p]
 	}, time.Now()))
 	w.dead = dead
+	w.watchesProcess.Store(visible)
 }

@@ -53,6 +53,7 @@ type worker struct {
 	queuedBytes, hookCount, ignoredCount, heldCount atomic.Int64
 	usage                                           atomic.Pointer[hooks.UsageCounts] // see noteUsage
 	takesCommands                                   atomic.Pointer[atomic.Bool]       // see onRights
+	watchesProcess                                  atomic.Bool                       // an open session has a process whose end would be noticed
 }
 
 // startWorker opens a tool's outbox and starts the goroutine that maps its hooks.

@@ -19,9 +19,15 @@ type Process struct {
 // ProcessEnded reports whether the process with this ID and Start has certainly
 // ended. It is false for a process that the caller cannot see.
 func ProcessEnded(pid int, start string) bool {
-	if _, namespace, _ := strings.Cut(start, "@"); namespace != processNamespace() {
+	if !ProcessVisible(start) {
 		return false
 	}
 	p, err := InspectProcess(pid)
 	return errors.Is(err, ErrNoProcess) || (err == nil && p.Start != start)
+}
+
+// ProcessVisible reports whether a process with this Start is of the caller's namespace.
+func ProcessVisible(start string) bool {
+	_, namespace, _ := strings.Cut(start, "@")
+	return namespace == processNamespace()
 }

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 var bootID = sync.OnceValue(func() string {
@@ -79,4 +81,24 @@ func Device(path string) uint64 {
 	var stat syscall.Stat_t
 	_ = syscall.Stat(path, &stat) // leaves zero
 	return uint64(stat.Dev)
+}
+
+// localFileSystems names types by their number in statfs(2). Records store the names.
+var localFileSystems = map[uint32]string{
+	unix.BCACHEFS_SUPER_MAGIC:  "bcachefs",
+	unix.BTRFS_SUPER_MAGIC:     "btrfs",
+	unix.EXT4_SUPER_MAGIC:      "ext", // also ext2 and ext3
+	unix.F2FS_SUPER_MAGIC:      "f2fs",
+	unix.OVERLAYFS_SUPER_MAGIC: "overlay",
+	unix.TMPFS_MAGIC:           "tmpfs",
+	unix.XFS_SUPER_MAGIC:       "xfs",
+	0x2fc12fc1:                 "zfs", // not part of Linux, so package unix lacks it
+}
+
+// LocalFileSystem returns the type of a path's file system, if only one kernel at a time
+// mounts that type. It is empty for any other, such as NFS, FUSE, virtiofs or 9p.
+func LocalFileSystem(path string) string {
+	var stat syscall.Statfs_t
+	_ = syscall.Statfs(path, &stat) // leaves zero
+	return localFileSystems[uint32(stat.Type)]
 }

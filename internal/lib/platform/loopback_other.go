@@ -12,3 +12,6 @@ func Uptime() time.Duration { return 0 }
 
 // Device returns zero, which means unknown.
 func Device(string) uint64 { return 0 }
+
+// LocalFileSystem returns "", which means unknown.
+func LocalFileSystem(string) string { return "" }
