@@ -62,3 +62,23 @@ func TestUnusedExports(t *testing.T) {
 		return after(relaytest.ChatSpan("s", 1))["otlp"].Verdict == OK
 	})
 }
+
+// Covers R2363.
+func TestRefusedExports(t *testing.T) {
+	t.Parallel()
+	r := testrelay.SpawnKilled(t, "SLUICE_SURFACES=aep", "SLUICE_MAX_EXPORT=1000")
+	post := func(signal, body string, status int) {
+		t.Helper()
+		res, err := http.Post("http://"+r.Addr+"/v1/"+signal, "application/json", strings.NewReader(body))
+		if err != nil || res.Body.Close() != nil || res.StatusCode != status {
+			t.Fatalf("%+v, %v", res, err)
+		}
+	}
+	for _, signal := range []string{"logs", "traces", "metrics"} {
+		post(signal, strings.Repeat(" ", 1001), http.StatusRequestEntityTooLarge)
+	}
+	post("logs", "{", http.StatusBadRequest)
+	post("traces", relaytest.Traces(`{"name":"unused"}`), http.StatusOK)
+	found := examine(t, r.Addr, "", Options{Admin: "http://" + r.Admin})
+	want(t, found, "otlp", Warn, "2 with status 413, 1 with status 400", "smaller batches", "no record can be used", adviceUnused)
+}

@@ -10,15 +10,58 @@ import (
 )
 
 const (
-	maxUnusedShown = 3
-	adviceUnused   = "export the logs or traces of a tool or framework that docs/opentelemetry.md lists"
+	maxUnusedShown  = 3
+	adviceUnused    = "export the logs or traces of a tool or framework that docs/opentelemetry.md lists"
+	exportResponses = `sluice_http_responses_total{route="/v1/`
 )
 
-// checkExports warns of grants whose OpenTelemetry exports get 200 and make no event (R2363).
+// finalRefusals are the statuses after which an exporter drops its batch. It retries a 429 or a 503.
+var finalRefusals = []struct {
+	status int
+	advice string
+}{
+	{413, "send smaller batches (docs/opentelemetry.md, Through a collector)"},
+	{400, "see the relay's log for what is malformed"},
+	{401, "give the exporter a valid token"},
+	{403, "see the relay's log for what is forbidden"},
+	{415, "export protobuf or JSON, uncompressed or with gzip"},
+}
+
+// checkExports warns of OpenTelemetry exports that are refused or make no event (R2363).
 func (d *doctor) checkExports(ctx context.Context) finding {
 	if d.metrics == nil {
 		return skip(needsMetrics)
 	}
+	found := d.checkUnusedExports(ctx)
+	refused, advice := refusedExports(d.metrics)
+	if len(refused) == 0 {
+		return found
+	}
+	if found.advice != "" {
+		advice = append(advice, found.advice)
+	}
+	seen := fmt.Sprintf("exports refused, which exporters do not retry: %s; %s", strings.Join(refused, ", "), found.seen)
+	return warn(seen, strings.Join(advice, "; "))
+}
+
+// refusedExports describes the final refusals since the start. It leaves out exports of
+// metrics, which the relay would drop anyway.
+func refusedExports(m map[string]float64) (refused, advice []string) {
+	for _, r := range finalRefusals {
+		var count float64
+		for _, signal := range []string{"logs", "traces"} {
+			count += m[fmt.Sprintf(`%s%s",status="%d",surface="aep"}`, exportResponses, signal, r.status)]
+		}
+		if count > 0 {
+			refused = append(refused, fmt.Sprintf("%.0f with status %d", count, r.status))
+			advice = append(advice, r.advice)
+		}
+	}
+	return refused, advice
+}
+
+// checkUnusedExports warns of grants whose exports get 200 and make no event.
+func (d *doctor) checkUnusedExports(ctx context.Context) finding {
 	used := d.metrics["sluice_otlp_mapped_records_total"] + d.metrics["sluice_otlp_duplicate_records_total"]
 	unused := d.metrics["sluice_otlp_dropped_records_total"] + d.metrics["sluice_otlp_rejected_records_total"]
 	counts := fmt.Sprintf("since the start, records used: %.0f, not used: %.0f", used, unused)
