@@ -114,6 +114,7 @@ func (m *Module) attach(h *surface.Host) *running {
 		Boot:           bootID(),
 	}
 	r := &running{cfg: m, host: h}
+	cfg.MaxSubscriberAge = m.MaxSubscriberAge
 	cfg.Outage = r.outage
 	cfg.FinishErasures = h.FinishErasures
 	cfg.Devices = func(x *serve.Exchange, g *auth.Grant, guarded error) { r.push.Serve(x, g, guarded) }

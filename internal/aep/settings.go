@@ -31,6 +31,7 @@ const (
 	envIngestBurst     = "SLUICE_INGEST_BURST"
 	envHistory         = "SLUICE_HISTORY"
 	envHistoryAge      = "SLUICE_HISTORY_AGE"
+	envSubscriberAge   = "SLUICE_MAX_SUBSCRIBER_AGE"
 	envCluster         = settings.EnvCluster
 	envClusterName     = "SLUICE_CLUSTER_NAME"
 	envClusterDomain   = "SLUICE_CLUSTER_DOMAIN"
@@ -88,6 +89,8 @@ type Module struct {
 	// History is in NATS if Cluster is enabled, otherwise in the data directory.
 	History History
 	Cluster Cluster
+	// MaxSubscriberAge is how long a subscriber stays on one node of a cluster; 0 for no limit.
+	MaxSubscriberAge time.Duration
 }
 
 // History holds the settings of the durable log, in SQLite or in a cluster.
@@ -167,6 +170,8 @@ func (m *Module) Declare(s *settings.Set) {
 	s.Add(usage.EnvDays, "400", settings.Int(&m.UsageDays, 0, maxUsageDays),
 		"for how many days totals of tokens and cost are kept; 0 erases them")
 	c.declare(s)
+	s.Add(envSubscriberAge, "0", settings.Seconds(&m.MaxSubscriberAge, 0, settings.MaxAge),
+		"in a cluster, maximum time before a subscriber with a cursor must reconnect, which rebalances the nodes, such as 30m; 0 means no limit")
 	switch text := s.Text(envHistory); {
 	case c.Enabled() && text == "":
 		h.MaxBytes = defaultClusterBytes
@@ -246,6 +251,10 @@ func (m *Module) Check(s *settings.Set, served bool, _ []surface.Route) {
 		s.NoEffect(envClusterName, envCluster+" is not set")
 	case !m.Cluster.Enabled() && m.Cluster.Domain != "":
 		s.NoEffect(envClusterDomain, envCluster+" is not set")
+	case m.MaxSubscriberAge > 0 && m.MaxSubscriberAge < time.Second:
+		s.Fail(envSubscriberAge, fmt.Errorf("%s is %w: 0, or at least 1s", settings.Quote(s.Text(envSubscriberAge)), settings.ErrRange))
+	case !m.Cluster.Enabled() && m.MaxSubscriberAge > 0:
+		s.NoEffect(envSubscriberAge, envCluster+" is not set")
 	}
 }
 

@@ -170,6 +170,7 @@ func (k *socket) OnClose() {
 	k.fleet.Kept.Resize(k.Greeting.Load().SizeBytes(), 0)
 	k.reader().Close()
 	k.w.closeWatcher(k.peer)
+	k.w.cancelAgeLimit(k.peer)
 	k.subs = nil
 	k.s.store.NoteLowLatency(k.peer, false)
 	k.peer.AfterRelease(k.grant.Closing())

@@ -77,7 +77,8 @@
 //
 // With a history, a socket that a shutdown has closed still accepts events, even after its
 // OnClose (close.go), because many publishers never resend. The publishing path therefore
-// checks Peer.Receives, not Peer.Gone.
+// checks Peer.Receives, not Peer.Gone. A subscriber that reaches its maximum age ends in the
+// same way, while the relay keeps running (maxage.go).
 //
 // # Invariants
 //

@@ -13,3 +13,6 @@ const (
 )
 
 var ParseSince = parseSince
+
+// AgeTimerCount returns how many connections of the first loop have a maximum age.
+func (s *Surface) AgeTimerCount() int { return len(s.workers[0].ageTimers) }

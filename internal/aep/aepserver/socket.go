@@ -58,7 +58,7 @@ type socket struct {
 	claimed       *claimed         // nil while it has claimed nothing
 	deferred      *deferredReplies // nil until a ping has waited for events, or an event for a rate
 	unstoredBytes int32            // of its events that are submitted but not stored
-	ending        bool             // the relay shuts down
+	ending        bool             // the relay shuts down, or the socket has reached its maximum age
 	waitsFor      waitReason
 	caughtUp      bool // the postponed subscribe frame may proceed
 	acks          store.AckPattern
@@ -84,6 +84,7 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 	}
 	k.peer.SetLimit(helloLimitBytes)
 	k.peer.SetTimer(helloTimeout)
+	s.limitAge(k.peer, k)
 }
 
 // OnBinary implements serve.SocketHandler. The protocol has only text messages (R306).
@@ -151,6 +152,7 @@ func (k *socket) OnText(msg []byte) {
 	case !greeted:
 		k.onHello(msg)
 	case isEventType(typ):
+		k.w.cancelAgeLimit(k.peer) // a reconnect could cost it an event or a command's answer
 		k.onEvent(msg)
 	case k.ending:
 		// During a shutdown, ignore everything but events. Events are still taken because the

@@ -354,7 +354,9 @@ func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 	s := st.s
 	st.reader = s.store.NewReader(st.peer, s.worker(st.peer.Worker()).Worker, st.grant, req.filter, req.ceiling, wire, req.start)
 	st.reader.ShowFleet = req.showFleet
-	if !req.live {
+	if req.live {
+		s.limitAge(st.peer, st)
+	} else {
 		st.reader.End = s.store.Head()
 	}
 	selects, _ := s.hub.Confine(st.grant, st.fleet, req.filter, fanout.Plan{})
@@ -480,7 +482,9 @@ func (st *eventStream) OnDrained() {
 // the counts at once (R281).
 func (st *eventStream) OnClose() {
 	st.reader.Close()
-	st.s.worker(st.peer.Worker()).closeWatcher(st.peer)
+	w := st.s.worker(st.peer.Worker())
+	w.closeWatcher(st.peer)
+	w.cancelAgeLimit(st.peer)
 	st.peer.AfterRelease(st.grant.Closing())
 	st.grant.Disconnect()
 	if st.live {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
@@ -43,6 +44,9 @@ type Config struct {
 	MinDelay       time.Duration // of all subscriptions; likewise
 	WatchTick      time.Duration // 0 for DefaultWatchTick
 	Boot           string        // id of this start (R55), until a history sets its own
+
+	// MaxSubscriberAge is how long a subscriber with a cursor stays connected; 0 for no limit.
+	MaxSubscriberAge time.Duration
 }
 
 // Surface is the AEP relay's behaviour: routes, streams and sockets. It
@@ -87,6 +91,8 @@ type worker struct {
 	// throttled has the sockets that are waiting for a rate limit. It is a map here because
 	// few sockets ever wait, and a field would make every socket larger.
 	throttled map[*socket]throttled
+	// ageTimers has the connections that limitAge may end. It is empty by default.
+	ageTimers map[*serve.Peer]*loop.Timer
 }
 
 // parseCache remembers the last text parsed, so that consecutive clients with the
@@ -168,7 +174,11 @@ func (s *Surface) Attach(workers []*serve.Worker) {
 	s.workers = make([]*worker, len(workers))
 	s.hub.Divide(workers[0].Budget(), hub.HeldForBodies)
 	for _, w := range s.store.Attach(workers) {
-		s.workers[w.Loop().ID] = &worker{Worker: w, watchers: map[*serve.Peer]*listing.Watcher{}}
+		s.workers[w.Loop().ID] = &worker{
+			Worker:    w,
+			watchers:  map[*serve.Peer]*listing.Watcher{},
+			ageTimers: map[*serve.Peer]*loop.Timer{},
+		}
 	}
 }
 

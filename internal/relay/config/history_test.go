@@ -39,6 +39,8 @@ func TestInvalidHistorySettings(t *testing.T) {
 		"SLUICE_CLUSTER=http://a":                         "not a NATS server",
 		"SLUICE_CLUSTER=a,":                               "not a NATS server",
 		"SLUICE_CLUSTER=a:99999":                          "not a NATS server",
+		"SLUICE_MAX_SUBSCRIBER_AGE=30m":                   "has no effect",
+		"SLUICE_MAX_SUBSCRIBER_AGE=30ms":                  "at least 1s",
 		"SLUICE_CLUSTER_DOMAIN=hub":                       "has no effect",
 		"SLUICE_CLUSTER_DOMAIN=a.b":                       "not a JetStream domain",
 		"SLUICE_CLUSTER_NAME=a.b":                         "1 to 32",

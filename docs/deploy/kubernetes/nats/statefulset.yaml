@@ -26,6 +26,8 @@ spec:
             - {name: SLUICE_SHUTDOWN_DELAY, value: 5s}
             # Its clients move to the other nodes gradually.
             - {name: SLUICE_DRAIN, value: 10s}
+            # Recommended: subscribers reconnect now and then, so a new or restarted node gets its share.
+            # - {name: SLUICE_MAX_SUBSCRIBER_AGE, value: 30m}
           envFrom:
             - secretRef: {name: sluice-nats}
           # A node that cannot store events leaves its clients to the others.
