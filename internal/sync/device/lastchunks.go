@@ -66,6 +66,12 @@ func (l *link) verifyUploads(ctx context.Context) error {
 		return nil
 	}
 	lost, err := l.d.hasLost(ctx, r, last.Hashes)
+	if lost {
+		// Another device may have deleted the file. If this pull fails, the loss
+		// stands, so that uploads go on. The regular pull reports the failure.
+		_, _ = l.drain(ctx)
+		lost, err = l.d.hasLost(ctx, r, last.Hashes)
+	}
 	switch {
 	case err != nil:
 		return err

@@ -101,3 +101,22 @@ func TestChunksBehindTheCursorAreVerifiedOnce(t *testing.T) {
 		t.Errorf("%d lookups for %d chunks", heads, files)
 	}
 }
+
+// Covers R4466.
+func TestAnotherDevicesDeletionIsNoLoss(t *testing.T) {
+	t.Parallel()
+	s := shareFile(t)
+	s.m = attach(t, s.a, bytesOf(2, 10))
+	s.h.syncWithout(s.a, "GET /v1/events") // so it still remembers the chunk
+	syncAll(t, s.b)
+	s.write(s.b, nil, 0)
+	syncAll(t, s.b)
+	s.want(false, true)
+
+	attach(t, s.a, bytesOf(3, 10))
+	before := s.h.puts.Load()
+	syncAll(t, s.a)
+	if puts := s.h.puts.Load() - before; puts != 1 {
+		t.Errorf("%d uploads for one new chunk", puts)
+	}
+}

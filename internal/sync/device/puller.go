@@ -128,12 +128,12 @@ func (p *puller) drain(ctx context.Context) (time.Duration, error) {
 	l, d := p.link, p.f.d
 	before := l.report.Rows
 	again, err := l.drain(ctx)
-	p.tell(l.report.Rows > before)
 	verifies := err == nil && p.verify
 	if verifies {
 		p.verify = false // a failure brings the next check
 		err = l.verifyUploads(ctx)
 	}
+	p.tell(l.report.Rows > before)
 	if again > 0 || l.forgot || verifies {
 		l.forgot = false
 		poke(p.push)

@@ -89,6 +89,9 @@ func (p *pusher) deliver(ctx context.Context, urgent bool) error {
 	p.delivering = ended
 	p.f.group.Go(func() {
 		ended <- carrier.blobs(ctx, urgent)
+		if carrier.report.Rows > 0 {
+			poke(p.f.came) // verifyUploads has pulled
+		}
 		select {
 		case <-late:
 			poke(p.push)

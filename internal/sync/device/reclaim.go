@@ -19,7 +19,7 @@ func (l *link) reclaim(ctx context.Context, blobErr, pushErr error) error {
 		pushErr = errors.Join(l.settle(ctx, true, l.push(ctx)), l.pullOnce(ctx))
 	}
 	if blobErr == nil {
-		blobErr = l.verifyUploads(ctx) // after the pull, which says what others have deleted
+		blobErr = l.verifyUploads(ctx)
 	}
 	if blobErr == nil {
 		blobErr = l.blobs(ctx, freed) // includes manifests that the pull brought back
