@@ -53,8 +53,8 @@ const isBrowser = !runtime && !("Deno" in globalThis) && ("window" in globalThis
 /** React Native passes for a browser, but its WebSocket can send headers. */
 const isReactNative = isBrowser && /** @type {any} */ (globalThis).navigator?.product === "ReactNative";
 
-/** Whether fetch can open a WebSocket, as in workerd. */
-const upgradesByFetch = "WebSocketPair" in globalThis;
+/** Whether fetch can open a WebSocket, as in workerd, whose sockets have accept. Cloudflare's tools give Node a WebSocketPair too. */
+const upgradesByFetch = "WebSocketPair" in globalThis && "accept" in (globalThis.WebSocket?.prototype ?? {});
 
 /** The end of a message about a request without a response. Beyond its limit, Bun queues requests and does not say so. */
 const requestLimit = "Bun" in globalThis
@@ -2974,8 +2974,74 @@ class Publisher {
 	}
 }
 
+// ---- attempt.mjs
+// The sockets and lookups of Node's direct attempts.
+// A lookup cannot be cancelled, and Node has two threads for those of the whole program. So attempts share one for each name.
+
+/** @type {Map<string, Promise<unknown[]>>} by name; each ends with the arguments of its callback */
+const pendingLookups = new Map();
+
+/**
+ * Returns a lookup that takes the addresses of a pending one, but not its failure: the name may exist by now.
+ * @param {Function} lookup @param {() => boolean} isWanted
+ */
+function sharing(lookup, isWanted) {
+	/** @param {string} name @param {unknown} options @param {Function} done */
+	const shared = (name, options, done) => {
+		const pending = pendingLookups.get(name);
+		if (pending) {
+			void pending.then(([error, ...found]) => {
+				if (!error) done(null, ...found);
+				else if (isWanted()) shared(name, options, done);
+			});
+			return;
+		}
+		const result = deferred();
+		lookup(name, options, (/** @type {unknown[]} */ ...outcome) => result.resolve(outcome));
+		pendingLookups.set(name, result.promise);
+		void result.promise.then((outcome) => {
+			pendingLookups.delete(name);
+			done(...outcome);
+		});
+	};
+	return shared;
+}
+
+/**
+ * Returns the sockets that a synchronous action begins to open, and has them share their lookups.
+ * It replaces two of Node's functions during the action: an Agent takes no lookup for a single request,
+ * and before Node 22.17 no diagnostics channel shows a TLS socket.
+ * @param {() => void} action
+ */
+function socketsOf(action) {
+	const node = /** @type {NodeJS.Process} */ (runtime);
+	const dns = node.getBuiltinModule("node:dns");
+	const { prototype } = node.getBuiltinModule("node:net").Socket;
+	const { connect } = prototype;
+	const { lookup } = dns;
+	/** @type {Socket[]} */
+	const sockets = [];
+	/** @this {Socket} @param {unknown[]} args */
+	function collect(...args) {
+		sockets.push(this);
+		return Reflect.apply(connect, this, args);
+	}
+	Reflect.set(prototype, "connect", collect);
+	Reflect.set(dns, "lookup", sharing(lookup, () => sockets.some((socket) => !socket.destroyed)));
+	try {
+		action();
+	} finally {
+		Reflect.set(prototype, "connect", connect);
+		Reflect.set(dns, "lookup", lookup);
+	}
+	return sockets;
+}
+
 // ---- proxy.mjs
 // Which proxy the environment names for the relay (R4100 to R4102).
+
+/** @param {string} name */
+const setting = (name) => variable(name) || variable(name.toUpperCase()) || "";
 
 /** Reports whether a list in the form of NO_PROXY names an address. @param {string} list @param {string} host @param {number} port */
 function isExempt(list, host, port) {
@@ -3006,7 +3072,6 @@ const isLocal = (host) => /^((.+\.)?localhost\.?|127(\.\d+){3}|0\.0\.0\.0|::1?|:
  */
 function proxyFor(relay) {
 	if (!runtime) return undefined;
-	const setting = (/** @type {string} */ name) => variable(name) || variable(name.toUpperCase()) || "";
 	const { host, port } = endpointOf(relay);
 	if (isLocal(host) || isExempt(setting("no_proxy"), host, port)) return false;
 	const given = setting(relay.protocol === "https:" ? "https_proxy" : "http_proxy");
@@ -3019,6 +3084,19 @@ function proxyFor(relay) {
 
 /** The options of a direct request or socket. Without them, Bun would send even a request for loopback to HTTP_PROXY. */
 const directRoute = { proxy: false };
+
+let hasWarnedOfBun = false;
+
+/** Warns once if Bun ignores directRoute, and so shows a token to the proxy. An onProblem might take that for a failure. @param {URL} relay */
+function warnOfOldBun(relay) {
+	const isOldBun = /^1\.([0-3]\.|4\.[0-2]\b)/.test(runtime?.versions?.bun ?? "");
+	if (!isOldBun || hasWarnedOfBun || relay.protocol !== "http:" || !setting("http_proxy")) return;
+	const { host, port } = endpointOf(relay);
+	const names = setting("no_proxy").replace(/[^\s,]+\/\d+/g, ""); // that Bun ignores networks
+	if (isExempt(names, host, port)) return;
+	hasWarnedOfBun = true;
+	console.warn(`sluice: Bun before 1.4.3 sends requests for ${relay.origin} through HTTP_PROXY, which can read the token: upgrade Bun, or list ${relay.hostname} in NO_PROXY if it needs no proxy`);
+}
 
 // ---- detour.mjs
 // The choice between a direct connection and the proxy (R4100 to R4102).
@@ -3038,7 +3116,7 @@ function globalDispatcher() {
 /**
  * Has an Agent of undici connect, with the lookup and the other settings that the program has given it, and withdraws the request before it is written.
  * @param {any} agent @param {URL} relay @param {(hasOpened: boolean) => void} settle
- * @returns {import("node:net").Socket[]} those that the Agent has begun to open, if Node shows them
+ * @returns {import("node:net").Socket[]} those that the Agent has begun to open
  */
 function connectThrough(agent, relay, settle) {
 	/** @param {(reason: Error) => void} abort */
@@ -3055,17 +3133,7 @@ function connectThrough(agent, relay, settle) {
 		// The interface of undici 6.
 		onConnect: start, onError: fail, onHeaders() {}, onData() {}, onComplete() {},
 	};
-	/** @type {import("node:net").Socket[]} */
-	const sockets = [];
-	const collect = (/** @type {any} */ { socket }) => sockets.push(socket);
-	const created = /** @type {NodeJS.Process} */ (runtime).getBuiltinModule("node:diagnostics_channel").channel("net.client.socket");
-	created.subscribe(collect);
-	try {
-		agent.dispatch({ origin: relay.origin, path: pathAt(relay, "/healthz"), method: "GET", headers: {} }, handler);
-	} finally {
-		created.unsubscribe(collect);
-	}
-	return sockets;
+	return socketsOf(() => agent.dispatch({ origin: relay.origin, path: pathAt(relay, "/healthz"), method: "GET", headers: {} }, handler));
 }
 
 /** @param {URL} relay @param {string} route */
@@ -3096,6 +3164,8 @@ async function showsRelay({ status, headers, body }) {
 const firstPatience = 2000;
 /** The same while plain HTTP needs the proxy. Behind a firewall that drops packets, each request waits for it twice. */
 const shortPatience = 300;
+/** The wait for a lookup between the two attempts. A resolver repeats a lost query after 5 s, and a command has 10 s to connect. */
+const lookupPatience = 3000;
 
 /** The proxy that the environment names for the relay. It is used only where no direct connection opens. */
 class Detour {
@@ -3141,6 +3211,9 @@ class Detour {
 		this.#isDirect = undefined;
 		signal.throwIfAborted();
 		await withChild(signal, (child) => within(this.#probe(isBunsFetch, child), 10_000, child, "the request for /healthz"));
+		// The second attempt has to wait for a pending lookup. That gets extra time, unless the proxy has the token already.
+		const earlier = pendingLookups.get(this.relay.hostname);
+		if (earlier && !this.#neededProxy) await within(earlier, lookupPatience, signal, "the lookup").catch(() => signal.throwIfAborted());
 		this.#patience = firstPatience;
 		this.isUsed = !await this.#opensDirectly();
 		this.#patience = firstPatience; // the attempt has doubled it
@@ -3199,7 +3272,14 @@ class Detour {
 
 	/** @param {string} path @param {AbortSignal} signal @returns {Promise<Answer>} */
 	async #getByTunnel(path, signal) {
-		const socket = await this.#tunnel();
+		let socket;
+		try {
+			socket = await this.#tunnel();
+		} catch (error) {
+			// Bun 1.3 has CONNECT in its WebSocket, but not in node:http.
+			if (this.#isBun && /** @type {any} */ (error).code === "ERR_INVALID_URL") return this.#getByFetch(path, signal);
+			throw error;
+		}
 		const answered = deferred();
 		const options = { createConnection: () => socket, path, headers: { Host: this.relay.host, "Cache-Control": "no-cache" } };
 		this.#node.getBuiltinModule("node:http").get(options, answered.resolve).on("error", answered.reject);
@@ -3361,6 +3441,7 @@ class Relay {
 		this.source = `aep://${encodeURIComponent(this.host)}/agent/${encodeURIComponent(agent)}`;
 		this.timeout = timeout;
 		this.heartbeat = Math.ceil(Math.min(heartbeat, 25_000));
+		if (this.hasToken) warnOfOldBun(new URL(this.url));
 		const proxy = proxyFor(new URL(this.url));
 		this.skipsProxies = proxy === false;
 		this.detour = proxy ? new Detour(proxy, new URL(this.url)) : undefined;

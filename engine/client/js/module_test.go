@@ -36,6 +36,11 @@ func TestOnlyTheFirstRequestWaitsLongForASilentFirewall(t *testing.T) {
 	runNode(t, "testdata/firewall.mjs")
 }
 
+// Covers R4453.
+func TestDirectAttemptsKeepOneLookupInFlight(t *testing.T) {
+	runNode(t, "--no-warnings", "testdata/lookups.mjs")
+}
+
 // Covers R4101.
 func TestAProgramsOwnFetchWorksBesideAProxyThatRefuses(t *testing.T) {
 	runNode(t, "testdata/wrapped.mjs")

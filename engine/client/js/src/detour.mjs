@@ -1,5 +1,6 @@
 // The choice between a direct connection and the proxy (R4100 to R4102).
 
+import { pendingLookups, socketsOf } from "./attempt.mjs";
 import { runtime } from "./host.mjs";
 import { directRoute, endpointOf } from "./proxy.mjs";
 import { Deadline, deferred, onAbort, withChild, within } from "./time.mjs";
@@ -22,7 +23,7 @@ function globalDispatcher() {
 /**
  * Has an Agent of undici connect, with the lookup and the other settings that the program has given it, and withdraws the request before it is written.
  * @param {any} agent @param {URL} relay @param {(hasOpened: boolean) => void} settle
- * @returns {import("node:net").Socket[]} those that the Agent has begun to open, if Node shows them
+ * @returns {import("node:net").Socket[]} those that the Agent has begun to open
  */
 function connectThrough(agent, relay, settle) {
 	/** @param {(reason: Error) => void} abort */
@@ -39,17 +40,7 @@ function connectThrough(agent, relay, settle) {
 		// The interface of undici 6.
 		onConnect: start, onError: fail, onHeaders() {}, onData() {}, onComplete() {},
 	};
-	/** @type {import("node:net").Socket[]} */
-	const sockets = [];
-	const collect = (/** @type {any} */ { socket }) => sockets.push(socket);
-	const created = /** @type {NodeJS.Process} */ (runtime).getBuiltinModule("node:diagnostics_channel").channel("net.client.socket");
-	created.subscribe(collect);
-	try {
-		agent.dispatch({ origin: relay.origin, path: pathAt(relay, "/healthz"), method: "GET", headers: {} }, handler);
-	} finally {
-		created.unsubscribe(collect);
-	}
-	return sockets;
+	return socketsOf(() => agent.dispatch({ origin: relay.origin, path: pathAt(relay, "/healthz"), method: "GET", headers: {} }, handler));
 }
 
 /** @param {URL} relay @param {string} route */
@@ -80,6 +71,8 @@ async function showsRelay({ status, headers, body }) {
 export const firstPatience = 2000;
 /** The same while plain HTTP needs the proxy. Behind a firewall that drops packets, each request waits for it twice. */
 const shortPatience = 300;
+/** The wait for a lookup between the two attempts. A resolver repeats a lost query after 5 s, and a command has 10 s to connect. */
+const lookupPatience = 3000;
 
 /** The proxy that the environment names for the relay. It is used only where no direct connection opens. */
 export class Detour {
@@ -125,6 +118,9 @@ export class Detour {
 		this.#isDirect = undefined;
 		signal.throwIfAborted();
 		await withChild(signal, (child) => within(this.#probe(isBunsFetch, child), 10_000, child, "the request for /healthz"));
+		// The second attempt has to wait for a pending lookup. That gets extra time, unless the proxy has the token already.
+		const earlier = pendingLookups.get(this.relay.hostname);
+		if (earlier && !this.#neededProxy) await within(earlier, lookupPatience, signal, "the lookup").catch(() => signal.throwIfAborted());
 		this.#patience = firstPatience;
 		this.isUsed = !await this.#opensDirectly();
 		this.#patience = firstPatience; // the attempt has doubled it
@@ -183,7 +179,14 @@ export class Detour {
 
 	/** @param {string} path @param {AbortSignal} signal @returns {Promise<Answer>} */
 	async #getByTunnel(path, signal) {
-		const socket = await this.#tunnel();
+		let socket;
+		try {
+			socket = await this.#tunnel();
+		} catch (error) {
+			// Bun 1.3 has CONNECT in its WebSocket, but not in node:http.
+			if (this.#isBun && /** @type {any} */ (error).code === "ERR_INVALID_URL") return this.#getByFetch(path, signal);
+			throw error;
+		}
 		const answered = deferred();
 		const options = { createConnection: () => socket, path, headers: { Host: this.relay.host, "Cache-Control": "no-cache" } };
 		this.#node.getBuiltinModule("node:http").get(options, answered.resolve).on("error", answered.reject);

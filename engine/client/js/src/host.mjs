@@ -24,8 +24,8 @@ export const isBrowser = !runtime && !("Deno" in globalThis) && ("window" in glo
 /** React Native passes for a browser, but its WebSocket can send headers. */
 export const isReactNative = isBrowser && /** @type {any} */ (globalThis).navigator?.product === "ReactNative";
 
-/** Whether fetch can open a WebSocket, as in workerd. */
-export const upgradesByFetch = "WebSocketPair" in globalThis;
+/** Whether fetch can open a WebSocket, as in workerd, whose sockets have accept. Cloudflare's tools give Node a WebSocketPair too. */
+export const upgradesByFetch = "WebSocketPair" in globalThis && "accept" in (globalThis.WebSocket?.prototype ?? {});
 
 /** The end of a message about a request without a response. Beyond its limit, Bun queues requests and does not say so. */
 export const requestLimit = "Bun" in globalThis

@@ -2,6 +2,9 @@
 
 import { runtime, variable } from "./host.mjs";
 
+/** @param {string} name */
+const setting = (name) => variable(name) || variable(name.toUpperCase()) || "";
+
 /** Reports whether a list in the form of NO_PROXY names an address. @param {string} list @param {string} host @param {number} port */
 function isExempt(list, host, port) {
 	const { BlockList, isIP } = /** @type {NodeJS.Process} */ (runtime).getBuiltinModule("node:net");
@@ -31,7 +34,6 @@ const isLocal = (host) => /^((.+\.)?localhost\.?|127(\.\d+){3}|0\.0\.0\.0|::1?|:
  */
 export function proxyFor(relay) {
 	if (!runtime) return undefined;
-	const setting = (/** @type {string} */ name) => variable(name) || variable(name.toUpperCase()) || "";
 	const { host, port } = endpointOf(relay);
 	if (isLocal(host) || isExempt(setting("no_proxy"), host, port)) return false;
 	const given = setting(relay.protocol === "https:" ? "https_proxy" : "http_proxy");
@@ -44,3 +46,16 @@ export function proxyFor(relay) {
 
 /** The options of a direct request or socket. Without them, Bun would send even a request for loopback to HTTP_PROXY. */
 export const directRoute = { proxy: false };
+
+let hasWarnedOfBun = false;
+
+/** Warns once if Bun ignores directRoute, and so shows a token to the proxy. An onProblem might take that for a failure. @param {URL} relay */
+export function warnOfOldBun(relay) {
+	const isOldBun = /^1\.([0-3]\.|4\.[0-2]\b)/.test(runtime?.versions?.bun ?? "");
+	if (!isOldBun || hasWarnedOfBun || relay.protocol !== "http:" || !setting("http_proxy")) return;
+	const { host, port } = endpointOf(relay);
+	const names = setting("no_proxy").replace(/[^\s,]+\/\d+/g, ""); // that Bun ignores networks
+	if (isExempt(names, host, port)) return;
+	hasWarnedOfBun = true;
+	console.warn(`sluice: Bun before 1.4.3 sends requests for ${relay.origin} through HTTP_PROXY, which can read the token: upgrade Bun, or list ${relay.hostname} in NO_PROXY if it needs no proxy`);
+}

@@ -6,7 +6,7 @@ import { Denial, HTTPError, signedOut } from "./failures.mjs";
 import { hostName, requestLimit, uncached, variable } from "./host.mjs";
 import { Keeper } from "./keeper.mjs";
 import { loginOf, normalAddress, savedLogin, tokenFile } from "./login.mjs";
-import { directRoute, proxyFor } from "./proxy.mjs";
+import { directRoute, proxyFor, warnOfOldBun } from "./proxy.mjs";
 import { withChild, within } from "./time.mjs";
 import { isName, isPositive, MiB } from "./values.mjs";
 
@@ -59,6 +59,7 @@ export class Relay {
 		this.source = `aep://${encodeURIComponent(this.host)}/agent/${encodeURIComponent(agent)}`;
 		this.timeout = timeout;
 		this.heartbeat = Math.ceil(Math.min(heartbeat, 25_000));
+		if (this.hasToken) warnOfOldBun(new URL(this.url));
 		const proxy = proxyFor(new URL(this.url));
 		this.skipsProxies = proxy === false;
 		this.detour = proxy ? new Detour(proxy, new URL(this.url)) : undefined;

@@ -1,9 +1,9 @@
 // Lists sessions over plain HTTP behind a firewall that drops packets, and notes how long each direct attempt may take.
 
 import assert from "node:assert/strict";
-import dns from "node:dns";
 import { once } from "node:events";
 import { createServer } from "node:http";
+import net from "node:net";
 import { connect } from "../client.mjs";
 
 // It is both the proxy and the relay.
@@ -21,13 +21,13 @@ await once(server.listen(0, "127.0.0.1"), "listening");
 const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
 Object.assign(process.env, { http_proxy: `http://127.0.0.1:${port}`, no_proxy: "other.test" });
 
-// A lookup never ends. The client's next timer is the first half of that attempt's limit. Both halves end at once.
+// A direct connection never opens. The client's next timer is the first half of that attempt's limit. Both halves end at once.
 /** @type {number[]} */
 const limits = [];
 let isConnecting = false;
 let isHalfOver = false;
 const realTimeout = setTimeout;
-Object.assign(dns, { lookup: () => (isConnecting = true) });
+Object.assign(net, { connect: (/** @type {net.TcpNetConnectOpts} */ options) => net.createConnection({ ...options, lookup: () => (isConnecting = true) }) });
 Object.assign(globalThis, {
 	setTimeout(/** @type {() => void} */ action, /** @type {number} */ ms) {
 		if (isHalfOver) return realTimeout(action, 0);

@@ -88,6 +88,32 @@ await onHost({ process: { getBuiltinModule: forbid }, WebSocket: StandardSocket 
 	await publish(connect({ url }));
 });
 
+// Cloudflare's tools give Node a WebSocketPair, but no fetch that upgrades.
+await onHost({ WebSocketPair: class {} }, async (connect) => {
+	const dialedWith = await publish(connect({ url: "http://127.0.0.1:1" }));
+	assert.equal(dialedWith?.[0], "ws://127.0.0.1:1/socket");
+});
+
+// An old Bun sends plain requests to HTTP_PROXY, whatever the client asks for.
+for (const { bun = "1.4.2", env = {}, options = {}, warnings } of [
+	{ warnings: 1 },
+	{ env: { NO_PROXY: "127.0.0.0/8" }, warnings: 1 },
+	{ env: { NO_PROXY: "127.0.0.1" }, warnings: 0 },
+	{ env: { HTTP_PROXY: "" }, warnings: 0 },
+	{ options: { url }, warnings: 0 },
+	{ bun: "1.3.14", warnings: 1 },
+	{ bun: "1.4.3", warnings: 0 },
+	{ bun: "1.10.0", warnings: 0 },
+]) {
+	const { getBuiltinModule } = process;
+	await onHost({ process: { getBuiltinModule, versions: { bun }, env: { HTTP_PROXY: "proxy.test", ...env } } }, (connect) => {
+		const warn = mock.method(console, "warn", () => {});
+		for (let i = 0; i < 2; i++) connect({ url: "http://127.0.0.1:1", token: "secret", ...options });
+		assert.equal(warn.mock.callCount(), warnings, JSON.stringify({ bun, env, options }));
+		warn.mock.restore();
+	});
+}
+
 // Deno may forbid the variables.
 await onHost({ process: { env: new Proxy({}, { get: forbid }) } }, async (connect) => {
 	assert.throws(() => connect({ token: "secret" }), { kind: "usage", message: /forbids reading SLUICE_URL/ });

@@ -1,0 +1,66 @@
+// The sockets and lookups of Node's direct attempts.
+// A lookup cannot be cancelled, and Node has two threads for those of the whole program. So attempts share one for each name.
+
+import { runtime } from "./host.mjs";
+import { deferred } from "./time.mjs";
+
+/** @import { Socket } from "node:net" */
+
+/** @type {Map<string, Promise<unknown[]>>} by name; each ends with the arguments of its callback */
+export const pendingLookups = new Map();
+
+/**
+ * Returns a lookup that takes the addresses of a pending one, but not its failure: the name may exist by now.
+ * @param {Function} lookup @param {() => boolean} isWanted
+ */
+function sharing(lookup, isWanted) {
+	/** @param {string} name @param {unknown} options @param {Function} done */
+	const shared = (name, options, done) => {
+		const pending = pendingLookups.get(name);
+		if (pending) {
+			void pending.then(([error, ...found]) => {
+				if (!error) done(null, ...found);
+				else if (isWanted()) shared(name, options, done);
+			});
+			return;
+		}
+		const result = deferred();
+		lookup(name, options, (/** @type {unknown[]} */ ...outcome) => result.resolve(outcome));
+		pendingLookups.set(name, result.promise);
+		void result.promise.then((outcome) => {
+			pendingLookups.delete(name);
+			done(...outcome);
+		});
+	};
+	return shared;
+}
+
+/**
+ * Returns the sockets that a synchronous action begins to open, and has them share their lookups.
+ * It replaces two of Node's functions during the action: an Agent takes no lookup for a single request,
+ * and before Node 22.17 no diagnostics channel shows a TLS socket.
+ * @param {() => void} action
+ */
+export function socketsOf(action) {
+	const node = /** @type {NodeJS.Process} */ (runtime);
+	const dns = node.getBuiltinModule("node:dns");
+	const { prototype } = node.getBuiltinModule("node:net").Socket;
+	const { connect } = prototype;
+	const { lookup } = dns;
+	/** @type {Socket[]} */
+	const sockets = [];
+	/** @this {Socket} @param {unknown[]} args */
+	function collect(...args) {
+		sockets.push(this);
+		return Reflect.apply(connect, this, args);
+	}
+	Reflect.set(prototype, "connect", collect);
+	Reflect.set(dns, "lookup", sharing(lookup, () => sockets.some((socket) => !socket.destroyed)));
+	try {
+		action();
+	} finally {
+		Reflect.set(prototype, "connect", connect);
+		Reflect.set(dns, "lookup", lookup);
+	}
+	return sockets;
+}
