@@ -98,6 +98,27 @@ func (b *Buffers) NoteForgotten(at stream.Pos) {
 	}
 }
 
+// NoteLeftOut records that entries of a session never reached the buffers, and that its last
+// write was just before the log's next position, at a time. A session that is unknown is
+// remembered as if it had expired at highest, so that only a reader that lacks entries gets a
+// gap (R170). Any goroutine.
+func (b *Buffers) NoteLeftOut(session string, highest stream.Sequence, millis int64) {
+	b.evict.Lock()
+	defer b.evict.Unlock()
+	if b.Knows(session) {
+		b.NoteLateStart(session)
+		return
+	}
+	b.longestName = max(b.longestName, len(session))
+	sh := b.shard(session)
+	sh.mu.Lock()
+	b.dropped.forget(session) // it may have outlasted the history
+	b.dropped.add(session, highest)
+	b.rememberLocked(sh, &buffer{name: session, floor: highest, written: b.log.Next(), millis: millis}, true)
+	sh.mu.Unlock()
+	b.ageHistoryLocked()
+}
+
 // NoteLateStart records that a held session had earlier entries, which never reached its
 // buffer. Any goroutine.
 func (b *Buffers) NoteLateStart(session string) {

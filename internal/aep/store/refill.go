@@ -35,6 +35,8 @@ type refilling struct {
 	// be told that its earlier events are missing, in case they keep it. Under memory pressure,
 	// they may keep these sessions and evict others.
 	evicted []refilled
+	// ends has the sessions that were last written before the checkpoint.
+	ends []*sessionEnd
 	// needs has the most that the refill reads of each fleet.
 	needs  map[string]history.Need
 	shared sharedRoom
@@ -66,11 +68,13 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 		k.derived.Lose(derived.Loss{Cause: derived.NotRefilled, Fleet: f.Name})
 	}
 	defer k.s.Wake()
+	slices.SortFunc(r.ends, func(a, b *sessionEnd) int { return a.write.At.Compare(b.write.At) })
 	for _, next := range slices.Backward(r.found) {
 		if next.fleet == nil {
 			k.derived.Lose(derived.Loss{Cause: derived.NotRefilled})
 			continue
 		}
+		r.noteEndsBefore(next.at)
 		if at, ok := r.forgotten[next.fleet]; ok && at.Compare(next.at) < 0 {
 			r.noteForgotten(next.fleet)
 		}
@@ -80,6 +84,7 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 			}
 		}
 	}
+	r.noteEndsBefore(summary.Place{Batch: upTo + 1})
 	for f := range r.forgotten {
 		r.noteForgotten(f)
 	}
@@ -134,9 +139,14 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 		}
 		described, _ := f.Summaries.Description(w.Session, everything)
 		need.Events += int64(min(left, described.EventCount()))
+		end := &sessionEnd{fleet: f, rank: i, write: w, highest: described.Position}
+		if w.At.Batch <= upTo {
+			r.ends = append(r.ends, end)
+		}
 		want.Take = func(record *history.Record) bool {
 			if room < 0 || r.shared.isCut(f, i) {
 				r.partial[f] = true
+				end.isRefused = true
 				return false
 			}
 			size := r.take(f, record, i)

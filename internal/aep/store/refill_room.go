@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
 // roomSlack lets a refill exceed the shared room by 1/roomSlack, so that it is seldom cut.
@@ -73,4 +74,25 @@ func (r *refilling) cutTo(level int64) {
 	isCut := func(e refilled) bool { return cut[e.entry] }
 	r.found = slices.DeleteFunc(r.found, isCut)
 	r.evicted = slices.DeleteFunc(r.evicted, isCut)
+}
+
+// sessionEnd is where a session ends, according to its summary.
+type sessionEnd struct {
+	fleet     *hub.Fleet
+	rank      int
+	write     summary.LastWrite
+	highest   stream.Sequence
+	isRefused bool // there was no room for one of its events
+}
+
+// noteEndsBefore tells the buffers of the sessions that end before a place, and did not fit.
+// r.ends must be in the history's order.
+func (r *refilling) noteEndsBefore(at summary.Place) {
+	for len(r.ends) > 0 && r.ends[0].write.At.Compare(at) < 0 {
+		end := r.ends[0]
+		r.ends = r.ends[1:]
+		if end.isRefused || r.shared.isCut(end.fleet, end.rank) {
+			end.fleet.Buffers.NoteLeftOut(end.write.Session, end.highest, end.write.Millis)
+		}
+	}
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"testing"
 
+	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
@@ -68,5 +69,31 @@ func TestARefillKeepsAllOfASessionThatIsStillInUse(t *testing.T) {
 	}
 	if counts[0] != batches || counts[1] != 10 || len(r.found)*entryBytes > room+room/roomSlack || !r.partial[f] {
 		t.Errorf("the sessions have %v entries by rank, want all of the most recent ones within the room, and a gap", counts)
+	}
+}
+
+// Covers R4496.
+func TestARefillRemembersWhereACutSessionEnded(t *testing.T) {
+	log := stream.NewLog(16, 1<<20)
+	f := &hub.Fleet{Buffers: session.New(session.Config{EventsPerSession: 9, Sessions: 9}, log)}
+	r := refilling{partial: map[*hub.Fleet]bool{}, shared: newSharedRoom(10)}
+	r.shared.join(f)
+	write := summary.LastWrite{Session: "cut", At: summary.Place{Batch: 2}}
+	r.ends = []*sessionEnd{{fleet: f, rank: 1, write: write, highest: stream.Sequence{Seq: 7}}}
+	r.found = []refilled{{fleet: f, entry: &stream.Entry{SizeBytes: 100}, rank: 1}}
+	r.share(f, 100)
+	for _, batch := range []uint64{1, 3} {
+		r.noteEndsBefore(summary.Place{Batch: batch})
+		log.Append(stream.NewEntry(nil, nil))
+	}
+	for seq, want := range map[int64]bool{6: true, 7: false} {
+		if _, gap, _ := f.Buffers.Start("cut", stream.Sequence{Seq: seq}, log.Next()); gap != want {
+			t.Errorf("after seq %d, gap is %v", seq, gap)
+		}
+	}
+	for last, want := range map[stream.Pos]bool{1: true, 2: false} {
+		if step, _ := f.Buffers.Merge(last+1, log.Next(), []string{"cut"}).Next(); step.Gap != want {
+			t.Errorf("after another session's entry at %d, gap is %v", last, step.Gap)
+		}
 	}
 }
