@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // OverheadBytes is the overhead per event: the stream.Entry and its slot.
@@ -47,6 +48,14 @@ func NewFleetKey(n int, name string) FleetKey {
 	}
 	// The factor spreads the numbers over all bits. It is odd, so masks are distinct.
 	return FleetKey{&keyedFleet{name, uint64(n) * 0x9e3779b97f4a7c15}}
+}
+
+// Name returns the fleet's name.
+func (k FleetKey) Name() string {
+	if k.isDefault() {
+		return auth.DefaultFleet
+	}
+	return k.fleet.name
 }
 
 func (k FleetKey) isDefault() bool { return k.fleet == nil }

@@ -1,9 +1,13 @@
 package store
 
 import (
+	"maps"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 const (
@@ -13,6 +17,8 @@ const (
 	// logAgeSteps is how often the log's position is noted within that age. An entry stays at
 	// most one step too long.
 	logAgeSteps = 32
+	// maxAgedFleets bounds the names in an agedOut, which then begins anew.
+	maxAgedFleets = 1 << 14
 )
 
 // Upkeep implements history.ItemSource. It also drops old entries from the in-memory log, which
@@ -54,7 +60,60 @@ func (a *logAges) advance(now time.Time, next stream.Pos, age time.Duration) str
 // one, because a reader of the history joins the log only after an entry that it has passed.
 func (s *Store) trimLog(before stream.Pos) {
 	if log := s.hub.Events; before > log.Oldest()+1 && s.Matched(before) {
+		s.aged.Store(s.aged.Load().extended(s.window.Load(), log, before-1))
 		log.TrimBefore(before - 1)
 		s.waker.Trim()
 	}
+}
+
+// agedOut says whose events trimLog has dropped. A cluster's history does not know whose
+// batches have expired, so a quiet fleet's reader would get a gap for the events of others
+// (R4502). Immutable.
+type agedOut struct {
+	// It covers the window's events that follow floor and are below the position next.
+	window *window
+	floor  history.Cursor
+	next   stream.Pos
+	last   map[string]history.Cursor // after each fleet's last such event
+}
+
+// extended returns a copy that also covers the log's entries below next, or nil if they are
+// overwritten meanwhile. a may be nil.
+func (a *agedOut) extended(w *window, log *stream.Log, next stream.Pos) *agedOut {
+	from := max(log.Oldest(), w.from)
+	if from >= next {
+		return nil
+	}
+	b := &agedOut{window: w, next: next, last: map[string]history.Cursor{}}
+	isUnbroken := from == w.from
+	if a != nil && a.window == w && a.next == from {
+		isUnbroken = true
+		b.floor = a.floor
+		maps.Copy(b.last, a.last)
+	}
+	for p := from; p < next; p++ {
+		e, err := log.At(p)
+		if err != nil {
+			return nil
+		}
+		if !isUnbroken || len(b.last) == maxAgedFleets {
+			isUnbroken = true
+			b.floor = entry.PlaceAfter(e)
+			clear(b.last)
+		}
+		if entry.IsStored(e) {
+			_, fleet := entry.Unwrap(e.Event)
+			b.last[fleet.Name()] = entry.PlaceAfter(e)
+		}
+	}
+	return b
+}
+
+// hasNothingFor reports whether a grant is known to have no event between a cursor in a window
+// and a position. a may be nil.
+func (a *agedOut) hasNothingFor(g *auth.Grant, at history.Cursor, w *window, before stream.Pos) bool {
+	if a == nil || a.window != w || a.next < before || g.AllFleets {
+		return false
+	}
+	return !at.Before(a.floor) && !at.Before(a.last[g.Fleet])
 }

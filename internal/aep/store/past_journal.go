@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // A page is the frames that one reader gets from the history at a time. Most pages end with a
@@ -55,7 +56,7 @@ func (journalStore) CursorOf(e *stream.Entry) history.Cursor { return entry.Plac
 
 // locate implements backend.locate with a binary search. That works because the entries of the
 // in-memory log are in the order of their history cursors.
-func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
+func (js journalStore) locate(g *auth.Grant, at history.Cursor, checked bool) stream.Pos {
 	w, log := js.s.window.Load(), js.s.hub.Events
 	if (at.Kind != history.AtRecord && at.Kind != history.AtStart) || at.Before(w.floor) {
 		return 0
@@ -76,7 +77,11 @@ func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
 		checked = checked || (sameBatch && sameCheck)
 		return at.Before(after)
 	})
-	if overtaken || !checked || (i == 0 && lowest > w.from) {
+	if i == 0 && lowest > w.from {
+		// The cursor's batch has expired, so only the history's id can validate it.
+		checked = at.Log == js.Head().Log && js.s.aged.Load().hasNothingFor(g, at, w, lowest)
+	}
+	if overtaken || !checked {
 		return 0
 	}
 	return lowest + stream.Pos(i)
@@ -163,7 +168,7 @@ func (p *journalPast) more(r *Reader) {
 // isOver reports whether a reader at a valid cursor can stop reading the history, because its
 // finite replay is complete or the in-memory log has the rest. Any goroutine.
 func (p *journalPast) isOver(r *Reader, at history.Cursor) bool {
-	return r.endsAt(at) || p.js.locate(at, true) != 0
+	return r.endsAt(at) || p.js.locate(r.grant, at, true) != 0
 }
 
 // take gives a finished page to its reader, on the reader's loop. If the job failed, the

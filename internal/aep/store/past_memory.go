@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // cursorAt returns the cursor that follows log position p, on a relay without a history. The
@@ -26,7 +27,7 @@ func (m memoryStore) knows(at history.Cursor) bool {
 	return at == m.cursorAt(stream.Pos(at.Batch)) && stream.Pos(at.Batch) < m.s.hub.Events.Next()
 }
 
-func (m memoryStore) locate(at history.Cursor, _ bool) stream.Pos {
+func (m memoryStore) locate(_ *auth.Grant, at history.Cursor, _ bool) stream.Pos {
 	if next := stream.Pos(at.Batch + 1); m.knows(at) && next >= m.s.hub.Events.Oldest() {
 		return next
 	}

@@ -94,7 +94,7 @@ func (r *Reader) Next() fanout.Step {
 	if r.checked && r.endsAt(r.at) {
 		return fanout.Step{Live: r.s.hub.Events.Next()} // beyond the replay's end
 	}
-	if p := r.s.locate(r.at, r.checked); p != 0 {
+	if p := r.s.locate(r.grant, r.at, r.checked); p != 0 {
 		r.past = nil
 		r.hold(0)
 		return fanout.Step{Live: p}

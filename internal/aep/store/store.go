@@ -47,10 +47,10 @@ type backend interface {
 	// that a cursor names.
 	CursorStatus(fleet string, at history.Cursor, done func(history.CursorStatus, error))
 	// locate returns the position in the in-memory log at which a reader with this cursor
-	// continues. It returns 0 if that log does not have every event after the cursor. Unless
-	// checked says that the cursor is known to be valid, it also returns 0 for a cursor that
-	// it cannot validate.
-	locate(at history.Cursor, checked bool) stream.Pos
+	// continues. It returns 0 if that log may lack an event of the grant's fleets after the
+	// cursor. Unless checked says that the cursor is known to be valid, it also returns 0 for a
+	// cursor that it cannot validate.
+	locate(g *auth.Grant, at history.Cursor, checked bool) stream.Pos
 	// past returns a reader of the events that are older than the in-memory log. Loop only.
 	past(*Reader) past
 
@@ -88,6 +88,7 @@ type Store struct {
 	// Atomic.
 	boot       atomic.Pointer[bootID]
 	window     atomic.Pointer[window] // with a history
+	aged       atomic.Pointer[agedOut]
 	restoring  atomic.Bool
 	shut       atomic.Bool
 	waiting    atomic.Int64 // loops on which ingest waits for room
