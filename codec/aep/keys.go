@@ -89,6 +89,13 @@ func (e *Event) AppendKeys(dst []uint64) []uint64 {
 	return dst
 }
 
+// AppendKindKeys is AppendKeys for only the type and the severity, which have
+// few values in a session.
+func (e *Event) AppendKindKeys(dst []uint64) []uint64 {
+	dst = append(dst, textKey(coreKeys[coreType], e.Type()), severityKeys[e.severity])
+	return appendPrefixKeys(dst, e.Type())
+}
+
 func valueKey(name uint64, v Value) uint64 {
 	switch v.kind {
 	case KindString:
@@ -143,6 +150,17 @@ func (f *Filter) Candidates() [][]uint64 {
 	var sets [][]uint64
 	for i := range f.predicates {
 		sets = append(sets, f.predicates[i].keys())
+	}
+	return sets
+}
+
+// KindCandidates is Candidates for the keys of [Event.AppendKindKeys].
+func (f *Filter) KindCandidates() [][]uint64 {
+	var sets [][]uint64
+	for i := range f.predicates {
+		if p := &f.predicates[i]; p.name == "type" || p.name == "severity" {
+			sets = append(sets, p.keys())
+		}
 	}
 	return sets
 }

@@ -24,15 +24,19 @@ type Resume struct {
 	// Sessions, unless empty, are the only sessions that the selector can match.
 	// Gaps in others are not reported. Shared, immutable.
 	Sessions []string
+	// Kinds, unless empty, are the only kinds of events that the selector can match; see
+	// [session.KindedEvent]. Shared, immutable.
+	Kinds [][]uint64
 }
 
 // planResume prepares t to replay what the peer has missed since r.Last. If the log still holds
 // all of that, and the member has no other subscription or waiting reply, it can move the
 // member's cursor back instead, which is cheaper than merging the session buffers.
 func (m *Member) planResume(t *task, r *Resume) {
-	at, h := t.locate(r.Last), t.sub.from
+	at, isExpired := t.locate(r)
+	h := t.sub.from
 	if at == 0 || at >= h || (r.Unordered != nil && r.Unordered(at)) {
-		t.beginMerge(1, r.Sessions)
+		t.beginMerge(1, r)
 		// The peer's position decides more exactly whether this session has a gap.
 		t.merge.Include(r.Last.Session)
 		t.add(r.Last, h)
@@ -42,7 +46,9 @@ func (m *Member) planResume(t *task, r *Resume) {
 		return
 	}
 	// Higher positions of the named session that arrived earlier (R165).
-	t.add(r.Last, at+1)
+	if !isExpired {
+		t.add(r.Last, at+1)
+	}
 	// A member's subscriptions share one cursor, so it may move back only if this is the only
 	// subscription.
 	alone := len(m.subs) == 1 && m.replies.count() == 0 && !m.finite
@@ -51,18 +57,19 @@ func (m *Member) planResume(t *task, r *Resume) {
 		t.sub.from, m.cursor = at+1, at+1
 		return
 	}
-	t.beginMerge(at+1, r.Sessions)
+	t.beginMerge(at+1, r)
 }
 
 // beginMerge makes t replay the session buffers merged in arrival order. It skips the entries
 // that the selector cannot match, and the gaps (lost events) in sessions that the reader has no
 // permission to know of.
-func (t *task) beginMerge(from stream.Pos, sessions []string) {
+func (t *task) beginMerge(from stream.Pos, r *Resume) {
 	interest := session.Interest{Entries: t.candidates}
 	if keyed, ok := t.permit.(Selector); ok {
 		interest.Gaps = keyed.Candidates()
 	}
-	t.merge = session.MergeAll(t.sources, from, t.sub.from, sessions)
+	t.merge = session.MergeAll(t.sources, from, t.sub.from, r.Sessions)
+	t.merge.OfKinds(r.Kinds)
 	t.merge.Narrow(interest)
 }
 

@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/sluice-relay/sluice/engine/session"
@@ -73,16 +74,19 @@ func (r *resume) widen(before stream.Pos) {
 }
 
 // locate returns the log position of the peer's last event, or 0 if that is unknown,
-// ambiguous or not permitted.
-func (t *task) locate(last From) stream.Pos {
+// ambiguous or not permitted. An event of an expired session is found only if the peer wants
+// no higher one.
+func (t *task) locate(r *Resume) (at stream.Pos, isExpired bool) {
+	last := r.Last
 	holders := t.holders(last.Session)
 	e := holders[0].Entry(last.Session, last.After)
 	if e == nil && len(holders) == 1 && t.permit == nil {
 		// Otherwise a peer that lacks nothing would get a gap for every expired session.
-		return holders[0].LocateExpired(last.Session, last.After)
+		b := holders[0]
+		return cmp.Or(b.LocateExpired(last.Session, last.After), b.LocateLastOf(r.Kinds, last.Session, last.After)), true
 	}
 	if e == nil || len(holders) > 1 || (t.permit != nil && !t.permit.Match(e.Event)) {
-		return 0
+		return 0, false
 	}
-	return e.Pos()
+	return e.Pos(), false
 }

@@ -57,7 +57,8 @@
 // # Old sessions
 //
 // The package has no clock. A caller that gives each write a time can find the sessions
-// that have been idle for long, and evict them with [Buffers.Expire].
+// that have been idle for long, and evict them with [Buffers.Expire]. Where their last
+// entry of each kind was is remembered, for readers with filters (ending.go).
 //
 // # Many readers with filters
 //
@@ -69,8 +70,8 @@
 // # Concurrency
 //
 // Any goroutine may call the methods of Buffers. A Replay or a Merge belongs to one
-// reader. The package calls no protocol code, except an event's AppendKeys and the
-// functions that it is given.
+// reader. The package calls no protocol code, except an event's AppendKeys and
+// AppendKindKeys, and the functions that it is given.
 //
 // Locks are taken in this order, and no more than three at a time:
 //

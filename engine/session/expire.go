@@ -47,6 +47,7 @@ func (b *Buffers) expireLocked(session string, beforeMillis int64, agrees func()
 	}
 	b.removeLocked(sh, s)
 	b.dropped.add(s.name, s.highest())
+	b.dropped.setEnding(s.name, s.ending())
 	b.rememberLocked(sh, s, true)
 	b.evictedAt = max(b.evictedAt, beforeMillis)
 	if len(sh.sessions) == 0 {

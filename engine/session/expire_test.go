@@ -60,3 +60,37 @@ func TestExpiredSessionsAreBoundedAndDoNotCountAsReturned(t *testing.T) {
 		t.Errorf("the return gives %+v", o)
 	}
 }
+
+type kindedEvent struct {
+	stream.Event
+	kind uint64
+}
+
+func (e kindedEvent) AppendKindKeys(dst []uint64) []uint64 { return append(dst, e.kind) }
+
+// Covers R4523.
+func TestAnEndingRulesOutOnlyWhatItHasExamined(t *testing.T) {
+	// Only the first entry is of kind 0.
+	f := func(name string, held, count, kinds int) {
+		t.Helper()
+		b, _ := newBuffers(Config{EventsPerSession: held, Sessions: 1})
+		for i := range count {
+			e := newEntry("s", stream.Sequence{Seq: int64(i)}, 1)
+			e.Event = kindedEvent{kind: uint64(min(i, kinds))}
+			b.Put(e, keyOf(uint64(i)))
+		}
+		b.Expire("s", 1, always)
+		wanted := [][]uint64{{0}}
+		n := b.dropped.endingOf("s")
+		if n.rulesOut(wanted, 1) || !n.rulesOut(wanted, 2) || b.LocateLastOf(wanted, "s", stream.Sequence{}) != 0 {
+			t.Errorf("%s: the ending is %+v", name, n)
+		}
+		b.TrimOverheadTo(b.OverheadBytes()-1, nil)
+		if b.dropped.endingOf("s") != nil || !b.Knows("s") {
+			t.Errorf("%s: a lack of memory must take the ending first", name)
+		}
+	}
+	f("trimmed", 2, 3, 1)
+	f("too many kinds", 99, maxEndingKeys+1, 99)
+	f("too many entries", 2*maxEndingEntries, maxEndingEntries+1, 1)
+}

@@ -35,6 +35,7 @@ func (b *Buffers) Began(session string) stream.Pos {
 type Merge struct {
 	sources      []*Buffers // the first is being opened
 	sessions     []string   // nil for all
+	kinds        [][]uint64 // see OfKinds
 	from, before stream.Pos
 
 	included string   // opened by Include
@@ -176,7 +177,8 @@ func (m *Merge) open(b *Buffers, c cursor) Step {
 	s := sh.sessions[name]
 	if s == nil {
 		past, _ := sh.evicted.lookup(name)
-		return Step{Gap: past.written >= m.from, Session: name, Earliest: past.highest.Next()}
+		gap := past.written >= m.from && !b.dropped.endingOf(name).rulesOut(m.kinds, m.from)
+		return Step{Gap: gap, Session: name, Earliest: past.highest.Next()}
 	}
 	step := Step{Gap: s.lost >= m.from, Session: name, Earliest: s.floor.Next()}
 	if first := s.order.first(); first != nil {

@@ -21,7 +21,7 @@ const (
 func (b *Buffers) OverheadBytes() int64 {
 	b.evict.Lock()
 	defer b.evict.Unlock()
-	return b.overheadLocked()
+	return b.overheadLocked() + b.dropped.sizeOfEndings()
 }
 
 func (b *Buffers) overheadLocked() int64 {
@@ -37,6 +37,9 @@ func (b *Buffers) overheadLocked() int64 {
 // or sessions for which keep returns true. keep runs under locks and must not use the
 // buffers. Any goroutine.
 func (b *Buffers) TrimOverheadTo(bytes int64, keep func(session string) bool) (evicted int) {
+	if b.OverheadBytes() > bytes {
+		b.dropped.forgetEndings() // they only prevent needless gaps
+	}
 	var kept []string
 	evict := func(sh *shard, s *buffer) {
 		if b.protectsLocked(s) || keep(s.name) {

@@ -15,8 +15,10 @@ type record struct {
 	mu sync.Mutex
 
 	// Guarded by mu.
-	byName map[string]*list.Element
-	order  list.List // of droppedSession, oldest first
+	byName      map[string]*list.Element
+	order       list.List          // of droppedSession, oldest first
+	endings     map[string]*ending // of those that have expired; may be nil
+	endingBytes int64
 }
 
 type droppedSession struct {
@@ -63,9 +65,11 @@ func (r *record) keepLatest(count int) {
 		r.removeLocked(r.order.Front())
 	}
 	r.byName = compacted(r.byName)
+	r.endings = compacted(r.endings)
 }
 
 func (r *record) clear() {
+	r.forgetEndings()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.byName)
@@ -84,5 +88,39 @@ func (r *record) lookup(name string) (highest stream.Sequence, ok bool) {
 }
 
 func (r *record) removeLocked(e *list.Element) {
-	delete(r.byName, r.order.Remove(e).(droppedSession).name)
+	name := r.order.Remove(e).(droppedSession).name
+	r.endingBytes -= r.endings[name].sizeBytes()
+	delete(r.endings, name)
+	delete(r.byName, name)
+}
+
+// setEnding completes the record that was just added.
+func (r *record) setEnding(name string, n *ending) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.endings == nil {
+		r.endings = map[string]*ending{}
+	}
+	r.endings[name] = n
+	r.endingBytes += n.sizeBytes()
+}
+
+// endingOf returns nil if the session has none.
+func (r *record) endingOf(name string) *ending {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.endings[name]
+}
+
+func (r *record) sizeOfEndings() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.endingBytes
+}
+
+func (r *record) forgetEndings() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.endings = nil
+	r.endingBytes = 0
 }

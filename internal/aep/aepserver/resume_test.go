@@ -120,3 +120,38 @@ func TestResumeAfterTheLastEventOfAnExpiredSession(t *testing.T) {
 	f("b1 c0 b0", "b:0:1", "c0 z0")    // or out of order
 	f("c0 b5", "b:0:5", "c0 z0")       // or may have been resent
 }
+
+// Covers R4523.
+func TestAFilteredStreamResumesInAnExpiredSession(t *testing.T) {
+	// A name with a "?" is a question, and only the session c has not expired.
+	f := func(published, id, want string) {
+		t.Helper()
+		r := aeptest.NewRig(t, 64<<20)
+		publisher := r.Upgrade()
+		publisher.Say(aeptest.HelloText)
+		for name := range strings.FieldsSeq(published) {
+			e := relaytest.Event{ID: name, Session: name[:1], Seq: uint64(name[1] - '0')}
+			if strings.Contains(name, "?") {
+				e.Type = "attention.requested"
+				e.Severity = "notice"
+			}
+			publisher.Say(e.JSON())
+		}
+		for _, name := range []string{"a", "b"} {
+			r.Config.Buffers.Expire(name, math.MaxInt64, func() bool { return true })
+		}
+		r.Config.Events.TrimBefore(r.Config.Events.Next())
+		for _, filter := range []string{`{"type":"attention.requested"}`, `{"type":"attention.*"}`, `{"severity":"notice"}`} {
+			r.Reconnect("filter="+filter, id).WantOutline(published+" with "+filter, want)
+		}
+	}
+	f("c0? a0? b0 b1? c1? b2 a1 b3", "b:0:1", "c1")
+	f("c0? b0? c1? b1", "b:0:0", "c1")
+	f("b0? c0? b1 c1?", "c:0:0", "c1")
+	f("c0? b0 b1? a0? a1 b2", "b:0:1", "[replay-exhausted a 0:2]")
+	f("c0? b0 b1? b2? b3", "b:0:1", "[replay-exhausted b 0:4] c0")
+	f("c0? b0 b2? b1? b3", "b:0:1", "[replay-exhausted b 0:4] c0")
+	f("b0 b2? c0? b1? b3", "b:0:2", "[replay-exhausted b 0:4] c0")  // a late question
+	f("b0 b1? c0? b1?? b2", "b:0:1", "[replay-exhausted b 0:3] c0") // two at one position
+	f("c0? b5? b6", "b:0:5", "[replay-exhausted b 0:7] c0")         // it may have been resent
+}

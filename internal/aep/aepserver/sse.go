@@ -367,6 +367,7 @@ func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 func (st *eventStream) subscribe(req streamRequest, wire int) {
 	p := st.peer
 	if r := req.plan.Resume; r != nil {
+		r.Kinds = req.filter.KindCandidates()
 		r.Unordered = func(at stream.Pos) bool {
 			resent := slices.ContainsFunc(st.s.hub.FleetsOf(st.grant), func(f *hub.Fleet) bool { return st.s.mayBeResent(f, r, at) })
 			return resent || st.s.replayersOf(st.fleet).Covers(req.reader(p.ClientAddr()), at, p.Now())

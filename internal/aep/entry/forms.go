@@ -4,7 +4,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // The wire formats. A form is one encoding of an event: a wire format combined with a capture
@@ -77,6 +76,9 @@ type logged aep.Event
 // AppendKeys implements stream.Event.
 func (l *logged) AppendKeys(dst []uint64) []uint64 { return (*aep.Event)(l).AppendKeys(dst) }
 
+// AppendKindKeys implements session.KindedEvent.
+func (l *logged) AppendKindKeys(dst []uint64) []uint64 { return (*aep.Event)(l).AppendKindKeys(dst) }
+
 // Resolve implements stream.Event. It maps the forms (encodings) that give the same bytes for
 // this event to a single form, which is then encoded only once. Readers with different limits
 // on the detail that they may see often get the same bytes, because the relay cannot redact:
@@ -120,10 +122,7 @@ func (l *logged) appendFrame(dst []byte, f stream.Form, base []byte, key FleetKe
 	case f < withFleet:
 		return wsframe.AppendText(dst, textAt(ev, f/Wires))
 	}
-	fleet := auth.DefaultFleet
-	if !key.isDefault() {
-		fleet = key.fleet.name
-	}
+	fleet := key.Name()
 	return wsframe.AppendText(dst, aep.AppendWithFleet(nil, textAt(ev, (f-withFleet)/Wires), fleet))
 }
 
