@@ -13,9 +13,12 @@ export interface TransportOptions<M extends UIMessage = UIMessage> extends Omit<
 	interruptAfter?: number;
 }
 
-/** A prompt that your server has refused with a status from 400 to 499, or with 503. */
+/**
+ * A prompt that could not be posted, or that your server has refused with a status from 400 to 499, or with 503.
+ * After any other failure but an abort, a prompt is refused if the transcript still lacks it 10 s later.
+ */
 export interface Refusal {
-	/** It has the response's text, and its `statusCode`. */
+	/** If there was a response, it has its text and its `statusCode`. */
 	error: Error;
 	/** What the user has sent. After a request to regenerate, both are empty. */
 	text: string;
@@ -28,7 +31,7 @@ export interface WatchOptions {
 	/**
 	 * Must load the transcript from your server, show it, and then call `resumeStream` without waiting for that.
 	 * It is called at once, and whenever this tab may be behind. If it fails, it is called again.
-	 * With `repeatable`, it must return the transcript.
+	 * With `repeatable`, it must return the transcript. `onRefusal` needs that too, to get a prompt that was lost on its way.
 	 */
 	onChange: () => void | UIMessage[] | Promise<void | UIMessage[]>;
 	/** Gets the open questions, oldest first, whenever they change. */

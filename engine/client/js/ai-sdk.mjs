@@ -1,7 +1,7 @@
 // The page's half of a chat with the AI SDK. ai-sdk.d.mts documents the API, and docs/protocols/chat.md is the contract.
 import { streamOf } from "./ai-sdk/reading.mjs";
-import { endWithError, refusalOf } from "./ai-sdk/refusal.mjs";
-import { post, runOf } from "./ai-sdk/request.mjs";
+import { endWithError, failureOf, refuses } from "./ai-sdk/refusal.mjs";
+import { preparePost, runOf } from "./ai-sdk/request.mjs";
 import { abortable } from "./ai-sdk/signals.mjs";
 import { heartbeatIntervalOf } from "./ai-sdk/silence.mjs";
 import { Tab } from "./ai-sdk/tab.mjs";
@@ -11,6 +11,12 @@ import { demand, interruptedText, lookUp } from "./ai-sdk/wire.mjs";
 /** @import { ChatTransport } from "ai" */
 /** @import * as api from "./ai-sdk.mjs" */
 /** @import { Event } from "./client.mjs" */
+
+/** Throws a command's error. If no worker has the chat, it gets words that a customer understands. @param {any} error @returns {never} */
+function rethrowForUser(error) {
+	if (error?.kind === "refused" && error.reason === "no-route") error.message = "The server that was replying cannot be reached. It may have restarted.";
+	throw error;
+}
 
 /** @implements {api.SluiceTransport<any>} */
 export class SluiceTransport {
@@ -47,14 +53,14 @@ export class SluiceTransport {
 			await sluice.command(session, "control.cancel", { scope: "run" }, { attributes: { run } });
 		} catch (error) {
 			const isOpen = await lookUp(sluice, session).then(({ row }) => row?.run === run, () => true);
-			if (isOpen && run !== this.#tab.interrupted) throw error;
+			if (isOpen && run !== this.#tab.interrupted) rethrowForUser(error);
 		}
 	}
 
 	/** @param {Event} question @param {string} option */
 	async answer(question, option) {
 		const { sluice, session } = this.#tab;
-		await sluice.command(session, "control.attention.respond", { answer: { option } }, { question });
+		await sluice.command(session, "control.attention.respond", { answer: { option } }, { question }).catch(rethrowForUser);
 	}
 
 	/** @param {Parameters<ChatTransport<any>["sendMessages"]>[0]} request */
@@ -62,28 +68,35 @@ export class SluiceTransport {
 		const hasResults = request.messages.at(-1)?.role === "assistant";
 		const reading = this.#tab.addReading(true, request.abortSignal);
 		if (!hasResults) this.#tab.setRefusal(undefined);
+		let isSent = false;
 		// An abort does not cancel the post: the run might start all the same, and Stop needs its name.
-		const posting = this.#post(request);
+		const posting = this.#post(request, () => { isSent = true; });
 		const previous = this.#shown;
 		this.#shown = posting.then(({ run }) => run, () => previous);
 		try {
 			const { run, cursor } = await abortable(posting, reading.signal);
 			return reading.open(run, cursor, hasResults);
-		} catch (error) {
+		} catch (/** @type {any} */ error) {
+			const isAbort = reading.signal.aborted || error?.name === "AbortError";
 			reading.close();
 			// Each tab runs the page's tools, and another one was faster. This finish keeps the SDK from posting again.
-			if (hasResults && /** @type {{statusCode?: number}} */ (error)?.statusCode === 409) return streamOf({ type: "finish", finishReason: "interrupted" });
-			if (!hasResults) this.#tab.setRefusal(refusalOf(request, error));
+			if (hasResults && error?.statusCode === 409) return streamOf({ type: "finish", finishReason: "interrupted" });
+			if (hasResults || isAbort) throw error;
+			const failure = failureOf(request, error);
+			if (!isSent || refuses(error?.statusCode)) this.#tab.setRefusal(failure.refusal);
+			else this.#tab.setUnconfirmed(failure);
 			throw error;
 		}
 	}
 
-	/** @param {Parameters<ChatTransport<any>["sendMessages"]>[0]} request */
-	async #post(request) {
+	/** @param {Parameters<ChatTransport<any>["sendMessages"]>[0]} request @param {() => void} onSend */
+	async #post(request, onSend) {
 		const { sluice, session } = this.#tab;
 		// Take the cursor first: the reply may begin before the server responds.
 		const { cursor } = await lookUp(sluice, session, { signal: request.abortSignal });
-		return { cursor, run: await runOf(await post(this.#options, request)) };
+		const post = await preparePost(this.#options, request);
+		onSend();
+		return { cursor, run: await runOf(await post()) };
 	}
 
 	/** @param {Parameters<ChatTransport<any>["reconnectToStream"]>[0]} request */
@@ -91,14 +104,16 @@ export class SluiceTransport {
 		const tab = this.#tab;
 		const row = await this.#lookUpWhenIdle(abortSignal);
 		if (this.#watching?.aborted) return null; // an onChange has outlived its watch
+		// The transcript may have a dead worker's call as still waiting (R4621). A tab that has not read that run reads it below.
+		const isInterrupted = Boolean(row?.run) && row?.run === tab.interrupted;
+		if (isInterrupted && tab.interruptedReply) return streamOf(...tab.interruptedReply, { type: "error", errorText: interruptedText });
 		// The SDK forgets its error if there is nothing to resume.
-		if (row?.run && row.run === tab.interrupted) return streamOf({ type: "error", errorText: interruptedText });
 		if (row?.last_run?.outcome === "failed" && tab.errorText !== undefined) return streamOf({ type: "error", errorText: tab.errorText });
-		const refusedText = tab.refusedTextFor(row?.run);
-		if (!row?.run) return refusedText === undefined ? null : streamOf({ type: "error", errorText: refusedText });
+		const postError = tab.postErrorFor(row?.run);
+		if (!row?.run) return postError === undefined ? null : streamOf({ type: "error", errorText: postError });
 		this.#shown = row.run;
 		const reply = tab.addReading(false, abortSignal).open(row.run, "start", false);
-		return refusedText === undefined ? reply : endWithError(reply, refusedText);
+		return postError === undefined ? reply : endWithError(reply, postError);
 	}
 
 	/** A resume must not read the reply that this tab is reading already. @param {AbortSignal} [signal] */

@@ -2,18 +2,24 @@
 
 /** @import { ChatTransport, UIMessage, UIMessageChunk } from "ai" */
 /** @import { Refusal } from "../ai-sdk.mjs" */
+/** @typedef {{prompt?: UIMessage, refusal: Refusal}} Failure A post that has failed. A request to regenerate has no prompt. */
 
-/**
- * Returns nothing for a failure after which the run may have started, such as a proxy's 504.
- * @param {Parameters<ChatTransport<UIMessage>["sendMessages"]>[0]} request @param {any} error @returns {Refusal | undefined}
- */
-export function refusalOf({ messages, trigger }, error) {
-	const status = error?.statusCode;
-	const isRefused = (status >= 400 && status < 500) || status === 503;
-	if (!isRefused) return undefined;
-	const parts = trigger === "regenerate-message" ? [] : messages.at(-1)?.parts ?? [];
-	const texts = parts.filter((part) => part.type === "text").map((part) => part.text);
-	return { error, text: texts.join("\n"), files: parts.filter((part) => part.type === "file") };
+/** After any other failure of a post, such as a proxy's 504, a worker may still save the prompt. @param {number} status */
+export const refuses = (status) => (status >= 400 && status < 500) || status === 503;
+
+/** @param {UIMessage["parts"]} parts */
+const textOf = (parts) => parts.filter((part) => part.type === "text").map((part) => part.text).join("\n");
+
+/** @param {Parameters<ChatTransport<UIMessage>["sendMessages"]>[0]} request @param {any} error @returns {Failure} */
+export function failureOf({ messages, trigger }, error) {
+	const prompt = trigger === "regenerate-message" ? undefined : messages.at(-1);
+	const parts = prompt?.parts ?? [];
+	return { prompt, refusal: { error, text: textOf(parts), files: parts.filter((part) => part.type === "file") } };
+}
+
+/** Returns the index of a prompt, or -1. The text counts too, because an edit keeps the ID. @param {UIMessage[]} transcript @param {Failure} failure */
+export function findPrompt(transcript, { prompt, refusal }) {
+	return transcript.findIndex(({ id, parts }) => id === prompt?.id && textOf(parts) === refusal.text);
 }
 
 /** The SDK has no error while it reads, so the error can only follow the reply. @param {ReadableStream<UIMessageChunk>} reply @param {string} errorText */

@@ -12,19 +12,20 @@ function plainHeaders(given = {}) {
 	return Object.fromEntries(entries.filter(([, value]) => (value ?? null) !== null).map(([name, value]) => [name.toLowerCase(), value]));
 }
 
-/** @param {TransportOptions<any>} options @param {Parameters<ChatTransport<any>["sendMessages"]>[0]} request */
-export async function post(options, { chatId: id, messages, trigger, messageId, metadata, ...request }) {
+/** Returns the function that posts. Until it is called, nothing is sent. @param {TransportOptions<any>} options @param {Parameters<ChatTransport<any>["sendMessages"]>[0]} request */
+export async function preparePost(options, { chatId: id, messages, trigger, messageId, metadata, ...request }) {
 	const { api = "/api/chat", fetch = globalThis.fetch } = options;
 	const body = { ...await resolve(options.body), ...request.body };
 	const headers = { ...plainHeaders(await resolve(options.headers)), ...plainHeaders(request.headers) };
 	const credentials = await resolve(options.credentials);
 	const prepared = await options.prepareSendMessagesRequest?.({ api, id, messages, body, headers, credentials, requestMetadata: metadata, trigger, messageId });
-	return fetch(prepared?.api ?? api, {
+	const init = {
 		method: "POST",
 		headers: { "content-type": "application/json", ...plainHeaders(prepared?.headers ?? headers) },
 		body: JSON.stringify(prepared?.body ?? { ...body, id, messages, trigger, messageId }),
 		credentials: prepared?.credentials ?? credentials,
-	});
+	};
+	return () => fetch(prepared?.api ?? api, init);
 }
 
 /** Returns the run that a post has started, or throws an error with the response's text and `statusCode`. @param {Response} response @returns {Promise<string>} */

@@ -1,9 +1,12 @@
 // What one tab knows of one chat. The transport, its readings and its watch share it.
 import { Reading } from "./reading.mjs";
+import { findPrompt } from "./refusal.mjs";
 import { errorTextOf } from "./wire.mjs";
 
+/** @import { UIMessage, UIMessageChunk } from "ai" */
 /** @import { Refusal } from "../ai-sdk.mjs" */
 /** @import { Client, Event } from "../client.mjs" */
+/** @import { Failure } from "./refusal.mjs" */
 
 /** The watch may be a few runs behind the readings. */
 const keptReadings = 8;
@@ -15,6 +18,8 @@ export class Tab {
 	posts = 0;
 	/** @type {string | undefined} an open run whose worker has fallen silent */
 	interrupted;
+	/** @type {UIMessageChunk[] | undefined} that run's reply as this tab has ended it, if it was reading */
+	interruptedReply;
 	/** @type {string | undefined} the error of the last run that this tab has seen end */
 	errorText;
 	/** @type {Set<() => void>} */
@@ -23,8 +28,11 @@ export class Tab {
 	onFailedResume = new Set();
 	/** @type {Set<(refusal: Refusal | undefined) => void>} */
 	onRefusal = new Set();
-	/** @type {{errorText: string, run?: string} | undefined} why the last prompt was refused, and the first run that was resumed after that */
-	#refused;
+	/** @type {Set<(failure: Failure) => void>} */
+	onUnconfirmed = new Set();
+	/** @type {{error: Error, unconfirmed?: Failure, run?: string} | undefined} why the last prompt has failed, and the first run that was resumed after that */
+	#failed;
+	#showsRefusal = false;
 
 	/** @param {Client} sluice @param {string} session @param {number} interval */
 	constructor(sluice, session, interval) {
@@ -62,24 +70,42 @@ export class Tab {
 
 	/** @param {Refusal | undefined} refusal */
 	setRefusal(refusal) {
-		if (!refusal && !this.#refused) return;
-		this.#refused = refusal && { errorText: refusal.error.message };
+		this.#failed = refusal && { error: refusal.error };
+		if (!refusal && !this.#showsRefusal) return;
+		this.#showsRefusal = Boolean(refusal);
 		for (const listener of this.onRefusal) listener(refusal);
 	}
 
+	/** @param {Failure} failure after which a worker may still save the prompt */
+	setUnconfirmed(failure) {
+		this.#failed = { error: failure.refusal.error, unconfirmed: failure };
+		this.errorText = undefined; // it would hide the newer error
+		for (const listener of this.onUnconfirmed) listener(failure);
+	}
+
+	/** Forgets the error of an unconfirmed prompt whose reply has begun. @param {UIMessage[]} transcript @param {string | undefined} run the open one */
+	noteTranscript(transcript, run) {
+		if (!this.#failed?.unconfirmed) return;
+		const index = findPrompt(transcript, this.#failed.unconfirmed);
+		const reply = index < 0 ? undefined : transcript[index + 1];
+		if (reply && (reply.id === run || reply.parts.length > 0)) this.#failed = undefined;
+	}
+
 	/**
-	 * Returns the error that a resume must repeat, for a page that does not show refusals itself. It outlasts one run.
+	 * Returns the error that a resume must repeat, unless the page shows it as a refusal. It outlasts one run.
 	 * @param {string | undefined} run the open one
 	 */
-	refusedTextFor(run) {
-		if (!this.#refused || this.onRefusal.size > 0) return undefined;
-		this.#refused.run ??= run;
-		if (run !== undefined && run !== this.#refused.run) this.#refused = undefined;
-		return this.#refused?.errorText;
+	postErrorFor(run) {
+		if (!this.#failed) return undefined;
+		if (!this.#failed.unconfirmed && this.onRefusal.size > 0) return undefined;
+		this.#failed.run ??= run;
+		if (run !== undefined && run !== this.#failed.run) this.#failed = undefined;
+		return this.#failed?.error?.message;
 	}
 
 	/** @param {string} run */
 	interrupt(run) {
+		if (run !== this.interrupted) this.interruptedReply = undefined;
 		this.interrupted = run;
 		for (const reading of this.readings) {
 			if (reading.run === run) reading.interrupt();

@@ -1,16 +1,25 @@
 // Keeps a tab current: it follows the chat's runs and questions, and has the page reload its transcript (R4350, R4351).
+import { findPrompt } from "./refusal.mjs";
 import { Repeater } from "./repeat.mjs";
-import { abortable, backOff, childOf } from "./signals.mjs";
+import { abortable, backOff, childOf, sleep } from "./signals.mjs";
 import { isOverdue, Silence } from "./silence.mjs";
 import { aliveType, isClosed, lookUp, runEnds } from "./wire.mjs";
 
+/** @import { UIMessage } from "ai" */
 /** @import { Refusal, WatchOptions } from "../ai-sdk.mjs" */
 /** @import { Event } from "../client.mjs" */
+/** @import { Failure } from "./refusal.mjs" */
 /** @import { Tab } from "./tab.mjs" */
 
 const questionEnds = ["attention.answered", "attention.resolved", "attention.timeout"];
 /** As many as a client can ask in one session. */
 const maxQuestions = 32;
+/** How long a worker may take to save a prompt whose post has failed. It may first wait 6 s for a dead one (R4332). */
+const savingTime = 10_000;
+/** More prompts than a user sends during an outage. */
+const maxUnconfirmed = 32;
+
+/** @typedef {Failure & {isDue: boolean}} Unconfirmed It is due after savingTime. */
 
 export class Watch {
 	#tab;
@@ -35,6 +44,8 @@ export class Watch {
 	#isRefreshing = false;
 	#isAwaitingRelay = false;
 	#failures = 0;
+	/** @type {Unconfirmed[]} the prompts that no transcript has had yet, oldest first */
+	#unconfirmed = [];
 
 	/** @param {Tab} tab @param {WatchOptions} options */
 	constructor(tab, options) {
@@ -51,6 +62,8 @@ export class Watch {
 		const show = () => this.#showQuestions();
 		const showRefusal = (/** @type {Refusal | undefined} */ refusal) => this.#showRefusal(refusal);
 		const resumeLater = () => void this.#refreshWhenReachable().catch(() => {}); // the watch has ended
+		const awaitPrompt = (/** @type {Failure} */ failure) => void this.#awaitPrompt(failure).catch(() => {}); // the watch has ended
+		tab.onUnconfirmed.add(awaitPrompt);
 		tab.onInterrupt.add(show);
 		tab.onFailedResume.add(resumeLater);
 		if (this.#options.onRefusal) tab.onRefusal.add(showRefusal);
@@ -62,6 +75,7 @@ export class Watch {
 		} catch (error) {
 			if (!signal.aborted) throw error;
 		} finally {
+			tab.onUnconfirmed.delete(awaitPrompt);
 			tab.onInterrupt.delete(show);
 			tab.onFailedResume.delete(resumeLater);
 			tab.onRefusal.delete(showRefusal);
@@ -163,6 +177,29 @@ export class Watch {
 		}
 	}
 
+	/** Looks for a prompt in the transcript now, and when a worker has had the time to save it (R4630). @param {Failure} failure */
+	async #awaitPrompt(failure) {
+		this.#refresh();
+		if (!failure.prompt || !this.#options.onRefusal) return;
+		const awaited = { ...failure, isDue: false };
+		this.#unconfirmed = [...this.#unconfirmed, awaited].slice(-maxUnconfirmed);
+		await sleep(savingTime, this.#life.signal);
+		awaited.isDue = true;
+		if (this.#unconfirmed.includes(awaited)) this.#refresh();
+	}
+
+	/**
+	 * Refuses at most one prompt, because React would render only the last of several. A refusal causes the next load.
+	 * @param {UIMessage[]} transcript @param {Unconfirmed[]} due those that were due before it began to load
+	 */
+	#settlePrompts(transcript, due) {
+		this.#tab.noteTranscript(transcript, this.#run);
+		const missing = this.#unconfirmed.filter((each) => findPrompt(transcript, each) < 0);
+		const lost = missing.find((each) => due.includes(each));
+		this.#unconfirmed = missing.filter((each) => each !== lost);
+		if (lost) this.#tab.setRefusal(lost.refusal);
+	}
+
 	/** A run's start may arrive before the response that names it. @param {string | undefined} run */
 	async #refreshUnlessOwn(run) {
 		await this.#tab.idle();
@@ -206,8 +243,10 @@ export class Watch {
 			const { posts } = tab;
 			// A transcript from the middle of a reply may arrive after that reply's end.
 			this.#isBehind = tab.busy.length > 0;
+			const due = this.#unconfirmed.filter(({ isDue }) => isDue);
 			try {
 				const transcript = await this.#options.onChange();
+				if (Array.isArray(transcript)) this.#settlePrompts(transcript, due);
 				for (const reading of tab.busy) reading.showAgain();
 				failures = 0;
 				this.#lacksMessages = tab.posts !== posts;

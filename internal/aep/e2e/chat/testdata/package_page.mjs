@@ -1,6 +1,8 @@
 // What a page must not lose: a prompt, its error, or a call of its tools. And what it makes of a silent worker.
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
+import { AsyncLocalStorage } from "node:async_hooks";
+import { mock } from "node:test";
+import { setImmediate as nextTask, setTimeout as sleep } from "node:timers/promises";
 import { tool } from "ai";
 import { z } from "zod";
 import { App, call, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, until, user } from "./package_rig.mjs";
@@ -120,18 +122,33 @@ export const together = {
 		await until(() => page.chat.status === "ready");
 	},
 
-	async "a closing worker refuses a prompt, and a proxy's timeout does not"() {
-		for (const [status, lines, texts] of /** @type {const} */ ([[503, [], ["hi"]], [504, ["hi"], []]])) {
-			/** @type {string[]} */
-			const refused = [];
-			const onRefusal = (/** @type {any} */ { text }) => refused.push(text);
-			const page = await open(new App(), { onRefusal }, { transport: { fetch: () => new Response("No.", { status }) } });
-			page.watch();
-			await until(() => page.loads === 2);
-			await page.chat.sendMessage({ text: "hi" });
-			await until(() => page.lines().join() === lines.join());
-			assert.deepEqual(refused, texts);
-		}
+	async "an interrupted call fails again after the transcript is loaded, also in a tab that has not read it"() {
+		const way = await line();
+		const app = new App({ url: way.url }, 3000);
+		app.generate = (turn) => {
+			const pay = tool({ inputSchema: z.object({}), execute: (_, { toolCallId }) => turn.ask("Pay?", { toolCallId }) });
+			return streamSteps(turn, [[...say("Wait."), call("pay")]], { pay });
+		};
+		let calls = 0;
+		const reader = await open(app, {}, { chat: { onToolCall: () => void calls++ } });
+		const late = await open(app);
+		const loading = gate();
+		late.delay = loading.opened;
+		late.watch();
+		const sent = reader.chat.sendMessage({ text: "go" });
+		await until(() => late.questions.length === 1);
+		const [question] = late.questions;
+		way.set("cut");
+		await until(async () => !(await app.row()).connected);
+		await assert.rejects(reader.transport.answer(question, "allow"), { kind: "refused", reason: "no-route", message: /^The server that was replying/ });
+		await sent;
+		reader.chat.messages = plain(app.saved);
+		await reader.chat.resumeStream();
+		assert.deepEqual([reader.lines(), reader.chat.error?.message, calls], [["go", "Wait."], interrupted, 1]);
+		assert.deepEqual(callsOf(reader.chat.lastMessage).map(({ state }) => state), ["output-error"]);
+		await until(() => late.questions.length === 0);
+		loading.open();
+		await until(() => late.chat.error?.message === interrupted && callsOf(late.chat.lastMessage)[0]?.state === "output-error");
 	},
 
 	async "a prompt that is sent before or while the transcript loads shows during the reply"() {
@@ -306,4 +323,103 @@ export const together = {
 		await until(() => looks >= 6 || page.chat.error);
 		assert.equal(page.chat.error, undefined);
 	},
+};
+
+const badGateway = () => new Response("No.", { status: 502 });
+const fail = () => Promise.reject(new Error("No."));
+
+/** @type {AsyncLocalStorage<Set<{left: number, fire: () => void}>>} the timers of a simulated case */
+const clock = new AsyncLocalStorage();
+
+/** Advances the simulated clock, and lets the page react. */
+async function pass(ms = 0) {
+	for (const timer of [...clock.getStore() ?? []]) {
+		timer.left -= ms;
+		if (timer.left > 0) continue;
+		clock.getStore()?.delete(timer);
+		timer.fire();
+	}
+	for (let i = 0; i < 20; i++) await nextTask();
+}
+
+/** Sends "hi" from a page that needs no network. @param {object} transport its options @param {object} [options] for the watch */
+async function sendOffline(transport, options) {
+	const app = new App();
+	const sluice = { sessions: async () => ({ sessions: [], cursor: "" }), follow: () => chunks(gate().opened) };
+	/** @type {(string | undefined)[]} */
+	const refused = [];
+	const onRefusal = (/** @type {any} */ refusal) => refused.push(refusal?.text);
+	const page = await open(app, { onRefusal, ...options }, { transport: { sluice, fetch: badGateway, ...transport }, chat: { generateId: () => "u" } });
+	page.watch();
+	await pass();
+	await page.chat.sendMessage({ text: "hi" });
+	await pass();
+	return { app, page, refused };
+}
+
+/** Simulates only this case's timers. mock.timers would also take those of the tabs that other cases have left open. @param {() => Promise<void>} test */
+const simulated = (test) => () => {
+	const real = setTimeout;
+	mock.method(globalThis, "setTimeout", (/** @type {() => void} */ fire, left = 0, /** @type {[]} */ ...rest) => {
+		return clock.getStore()?.add({ left, fire }) ?? real(fire, left, ...rest);
+	});
+	return clock.run(new Set(), test).finally(() => mock.restoreAll());
+};
+
+export const alone = {
+	"a 503 and a failure before the post are refusals, and an abort is none": simulated(async () => {
+		for (const transport of [{ fetch: () => new Response("No.", { status: 503 }) }, { headers: fail }, { sluice: { sessions: fail, follow: fail } }]) {
+			const { page, refused } = await sendOffline(transport);
+			assert.deepEqual([refused, page.lines()], [["hi"], []]);
+		}
+		const abort = () => AbortSignal.abort().throwIfAborted();
+		for (const transport of [{ headers: abort }, { fetch: abort }]) {
+			const { page, refused } = await sendOffline(transport);
+			await pass(10_000);
+			assert.deepEqual([refused, page.chat.error], [[], undefined]);
+		}
+	}),
+
+	"a prompt that a late transcript lacks comes back once": simulated(async () => {
+		for (const fetch of [badGateway, fail]) {
+			const { app, page, refused } = await sendOffline({ fetch });
+			app.saved = [user("u", "before the edit"), user("other", "hi")];
+			await pass(9999);
+			assert.deepEqual([refused, page.lines(), page.chat.error?.message], [[], [], "No."]);
+			await pass(1);
+			assert.deepEqual(refused, ["hi"]);
+			await pass(10_000);
+			assert.deepEqual([refused, page.chat.error], [["hi"], undefined]);
+		}
+	}),
+
+	"a prompt that is saved late is not refused, and keeps its error only without a reply": simulated(async () => {
+		for (const parts of [[], [{ type: "text", text: "Hello." }]]) {
+			const { app, page, refused } = await sendOffline({});
+			app.saved = [user("u", "hi"), { id: "r", role: "assistant", parts }];
+			await pass(10_000);
+			assert.deepEqual([refused, page.lines()[0], Boolean(page.chat.error)], [[], "hi", parts.length === 0]);
+		}
+	}),
+
+	"neither the next prompt nor a slow, early transcript settles a prompt": simulated(async () => {
+		const { app, page, refused } = await sendOffline({});
+		const loading = gate();
+		page.delay = loading.opened;
+		await page.chat.sendMessage(user("saved", "two"));
+		await page.chat.sendMessage(user("lost", "three"));
+		await pass();
+		app.saved = [user("saved", "two")];
+		await pass(10_000);
+		loading.open();
+		await pass();
+		assert.deepEqual(refused, ["hi", "three"]);
+	}),
+
+	"without a transcript, a prompt only keeps its error": simulated(async () => {
+		const { page, refused } = await sendOffline({}, { onChange() {} });
+		await pass(10_000);
+		await page.chat.resumeStream();
+		assert.deepEqual([refused, page.chat.error?.message, page.problems], [[], "No.", []]);
+	}),
 };
