@@ -55,11 +55,21 @@ func (d *doctor) checkHistory(context.Context) finding {
 	if stalled := max(m["sluice_history_stalled_seconds"], m["sluice_cluster_silence_seconds"]); stalled >= stallSeconds {
 		return fail(fmt.Sprintf("%s; nothing could be stored for %.0f s", seen, stalled), adviceHistory)
 	}
-	if isOutdated {
+	found := d.checkHistoryLosses(seen, known && reach < age/shortReach)
+	switch {
+	case !isOutdated:
+		return found
+	case found.verdict == OK:
 		return warn(seen, adviceOldNATS)
 	}
+	return warn(found.seen, adviceOldNATS+"; also "+found.advice)
+}
+
+// checkHistoryLosses adds to seen the first sign that a working history loses events, or may.
+func (d *doctor) checkHistoryLosses(seen string, isShort bool) finding {
+	m := d.metrics
 	// The operator counts on the age that she has set, but space runs out long before (R2825).
-	if known && reach < age/shortReach {
+	if isShort {
 		return warn(seen, adviceReach)
 	}
 	if damaged := m["sluice_history_damaged_batches_total"]; damaged > 0 {
