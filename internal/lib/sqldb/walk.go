@@ -19,7 +19,8 @@ const (
 )
 
 // ReadAllAhead has the kernel read the connection's file in order, before a walk (R4550). Call it
-// outside a transaction, so that a relay's WAL can restart meanwhile.
+// outside a transaction, so that a relay's WAL can restart meanwhile. If the cache cannot hold
+// the file, it takes the end, where an integrity check begins.
 //
 // A walk may be one statement, without the steps by which a ReadAhead learns that the file is
 // cold. It needs none, because advice for a cached page costs little beside visiting it.
@@ -27,6 +28,18 @@ func (c *Conn) ReadAllAhead(ctx context.Context) {
 	if path, ok := c.fileToWalk(); ok {
 		readFile(ctx, path, Size(path), cacheRoom())
 	}
+}
+
+// ReadStartAhead is ReadAllAhead for a walk that begins with the first rows.
+func (c *Conn) ReadStartAhead(ctx context.Context) {
+	if path, ok := c.fileToWalk(); ok {
+		readStart(ctx, path, cacheRoom())
+	}
+}
+
+// readStart brings up to room bytes from a file's start into the kernel's cache.
+func readStart(ctx context.Context, path string, room int64) {
+	readFile(ctx, path, min(Size(path), room), room)
 }
 
 // fileToWalk returns the connection's file, and whether reading it ahead pays. It may not,

@@ -78,7 +78,7 @@ type home struct {
 var homes = func() map[string]home {
 	m := map[string]home{
 		gnet:                                    {code: []string{"engine/netloop"}},
-		"golang.org/x/sys":                      {code: []string{"engine/netloop", "bench/load", "bench/server", "bench/nodeload", "internal/lib/platform"}, tests: []string{"internal/aep/history/historystore"}},
+		"golang.org/x/sys":                      {code: []string{"engine/netloop", "bench/load", "bench/server", "bench/nodeload", "internal/lib/platform"}, tests: []string{"internal/aep/history/historystore", "internal/lib/sqldb"}},
 		"github.com/cespare/xxhash/v2":          {code: expand("internal/aep/{history,summary,hub,usage}")},
 		"github.com/valyala/fasthttp":           {code: []string{"codec/http1"}},
 		"github.com/gobwas/ws":                  {code: []string{"codec/wsframe"}, tests: []string{"internal", "engine/serve"}},

@@ -25,7 +25,7 @@ func check(ctx context.Context, path string) error {
 		return err
 	}
 	defer f.Close()
-	f.ReadAllAhead(ctx)
+	f.c.ReadAllAhead(ctx)
 	if err := f.c.CheckIntegrity(ctx); err != nil {
 		return err
 	}

@@ -66,8 +66,8 @@ func identify(c *sqldb.Conn) error {
 	return cmp.Or(err, checkVersion(version))
 }
 
-// ReadAllAhead prepares for reading all rows (R4550).
-func (f *File) ReadAllAhead(ctx context.Context) { f.c.ReadAllAhead(ctx) }
+// ReadAllAhead prepares for reading all rows, from the first (R4550).
+func (f *File) ReadAllAhead(ctx context.Context) { f.c.ReadStartAhead(ctx) }
 
 // State implements history.Source.
 func (f *File) State(context.Context) (s history.State, err error) {
