@@ -55,6 +55,9 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (uint6
 	began := time.Now()
 	ack, err := l.publish(ctx, messages...)
 	size, took := unpackedBytes(batches), time.Since(began)
+	if err == nil {
+		l.link.commits.measure(ctx, l.nc, size, took)
+	}
 	l.link.commits.note(size, took, err == nil)
 	switch {
 	case errorCode(err) == codeBatchIncomplete && took >= batchTimeout && size > maxPartBytes:

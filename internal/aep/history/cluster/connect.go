@@ -94,6 +94,7 @@ func connectOptions(cfg Config, link *netLink) []nats.Option {
 		nats.ReconnectWait(250 * time.Millisecond),
 		nats.ReconnectBufSize(-1),  // a command must not be sent after its sender gave up
 		nats.SetCustomDialer(link), // its connections decide when they are dead
+		nats.SkipHostLookup(),      // see dialAny
 		nats.PingInterval(pingInterval),
 		nats.MaxPingsOutstanding(int(maxRequestTime / pingInterval)),
 		nats.FlusherTimeout(0),

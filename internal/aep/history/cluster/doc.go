@@ -27,8 +27,8 @@
 // journal then sends what the stream lacks (settle.go).
 //
 // A slow link must not look like a dead one. So a connection lives while bytes
-// move, transfers are sized by what the link has carried (link.go), and a request's
-// timeout leaves out its time on the link (request.go).
+// move (link.go), transfers are sized by what the link has carried (gauge.go), and a
+// request's timeout leaves out its time on the link (request.go).
 //
 // A Log does not follow with nats.go's ordered consumer, which hides trimmed,
 // shortened and recreated streams, and was silent for up to 37 s after a

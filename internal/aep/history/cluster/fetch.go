@@ -65,7 +65,9 @@ func (g getter) fetch(ctx context.Context, from uint64, count, maxBytes int) ([]
 		size += len(m.data)
 	}
 	if len(messages) > 0 { // a replica that does not answer says nothing about the link
-		g.gauge.note(size, time.Since(began), true)
+		took := time.Since(began)
+		g.gauge.measure(ctx, g.nc, size, took)
+		g.gauge.note(size, took, true)
 	}
 	if len(messages) > 0 && messages[0].number == from {
 		return messages, nil

@@ -54,6 +54,7 @@ func (l *Log) beat(ctx context.Context) error {
 	}
 	m := l.newHeartbeat()
 	m.Reply = answers.Subject
+	began := time.Now()
 	if err = l.nc.PublishMsg(m); err == nil {
 		first, cancel := awaitAnswer(ctx, l.nc, requestTimeout)
 		err = nextAck(first, answers)
@@ -61,6 +62,9 @@ func (l *Log) beat(ctx context.Context) error {
 	}
 	if err != nil {
 		l.link.interrupted.Store(true)
+	} else {
+		l.link.commits.noteAnswer(time.Since(began))
+		l.link.fetches.noteAnswer(time.Since(began))
 	}
 	go func() {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -62,13 +63,35 @@ func (k *netLink) Dial(network, address string) (net.Conn, error) {
 	if k.isGivenUp.Load() {
 		return nil, errGivenUp
 	}
-	conn, err := net.DialTimeout(network, address, nats.DefaultTimeout)
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	hosts, _ := net.LookupHost(host)
+	if len(hosts) == 0 {
+		hosts = []string{host} // the dial reports why
+	}
+	conn, err := dialAny(hosts, func(host string, timeout time.Duration) (net.Conn, error) {
+		return net.DialTimeout(network, net.JoinHostPort(host, port), timeout)
+	})
 	if err != nil {
 		return nil, err
 	}
 	c := &watchedConn{Conn: conn, link: k, socket: conn.(*net.TCPConn), closed: make(chan struct{})}
 	go c.watch()
 	return c, nil
+}
+
+// dialAny tries a name's addresses in random order, and divides one timeout among them. The
+// client does that only for its own dialer, and package net gives each address at least 2 s.
+func dialAny(hosts []string, dial func(host string, timeout time.Duration) (net.Conn, error)) (conn net.Conn, err error) {
+	for _, i := range rand.Perm(len(hosts)) {
+		conn, err = dial(hosts[i], nats.DefaultTimeout/time.Duration(len(hosts)))
+		if err == nil {
+			break
+		}
+	}
+	return conn, err
 }
 
 // watchedConn is a connection that closes itself when no bytes move in either direction (R4404).
@@ -156,39 +179,4 @@ func (c *watchedConn) unackedBytes() (n int) {
 		_ = raw.Control(func(fd uintptr) { n, _ = platform.UnackedBytes(fd) })
 	}
 	return n
-}
-
-const (
-	// transferTime is how long a commit or a fetch should take. Heartbeats wait behind it, and a
-	// server drops a client for which it has queued more than 10 s of the link.
-	transferTime = time.Second
-	// firstTransferBytes applies until the link has shown more or less.
-	firstTransferBytes = 1 << 20
-	minTransferBytes   = 32 << 10
-	maxTransferBytes   = 64 << 20
-)
-
-// gauge knows how many bytes a link carries in transferTime (R4403). The zero value is ready.
-//
-// A transfer's time includes a round trip and the servers' syncs, so its rate is only a lower
-// bound, and a poor one if it is small. So a quick transfer only ever raises the limit. Distance
-// then costs nothing: after 1 MiB in 100 ms, the limit is 10 MiB.
-type gauge struct{ limit atomic.Int64 }
-
-func (g *gauge) bytes() int64 {
-	if limit := g.limit.Load(); limit != 0 {
-		return limit
-	}
-	return firstTransferBytes
-}
-
-// note takes a transfer of so many bytes. Of two concurrent calls, either may count.
-func (g *gauge) note(bytes int, took time.Duration, isComplete bool) {
-	shown := int64(min(float64(bytes)*transferTime.Seconds()/max(took, time.Microsecond).Seconds(), maxTransferBytes))
-	switch {
-	case took > transferTime:
-		g.limit.Store(max(min(shown, g.bytes()), minTransferBytes))
-	case isComplete && shown > g.bytes():
-		g.limit.Store(shown)
-	}
 }
