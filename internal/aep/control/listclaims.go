@@ -19,12 +19,24 @@ func (r *Router) ClaimsElsewhere(g *auth.Grant, sessions map[string][]string) Re
 	if r.cluster == nil || len(sessions) == 0 {
 		return nil
 	}
+	set, _ := r.askByName(g, sessions)
+	return set
+}
+
+// askBeforeExpiry is a hub.ClaimAsker.
+func (r *Router) askBeforeExpiry(sessions map[string][]string) (func(*hub.Fleet, string) bool, error) {
+	set, err := r.askByName(&auth.Grant{AllFleets: true}, sessions)
+	return func(f *hub.Fleet, session string) bool { return set.ClaimOn(f, session).Connected }, err
+}
+
+// askByName is ClaimsElsewhere, with an error if an answer is missing.
+func (r *Router) askByName(g *auth.Grant, sessions map[string][]string) (_ RemoteClaims, err error) {
 	var answers []nodeAnswer
 	request := &nodeRequest{Op: opClaims, Claims: sessions, Known: r.olderNodes.places()}
 	if len(encodeGob(request)) <= r.cluster.MaxRequestBytes() {
-		answers, _ = r.askAll(request)
+		answers, err = r.askAll(request)
 	} else { // such a page costs about as much as all claims
-		answers, _ = r.collect(requestFor(opConnected, g))
+		answers, err = r.collect(requestFor(opConnected, g))
 	}
 	r.olderNodes.apply(answers, claimLogFor)
 	set := make(RemoteClaims)
@@ -35,7 +47,7 @@ func (r *Router) ClaimsElsewhere(g *auth.Grant, sessions map[string][]string) Re
 			r.olderNodes.copyClaims(set, a.node, sessions)
 		}
 	}
-	return set
+	return set, err
 }
 
 // copyClaims adds one node's claims on some sessions to a set.

@@ -34,3 +34,20 @@ func TestSessionListShowsClaimsOnOtherNodes(t *testing.T) {
 		w.WantSoon(`"connected":false,"fleet":"red"`, `"connected":true,"fleet":"blue"`)
 	})
 }
+
+// Covers R1610.
+func TestAnExpiryLearnsOfClaimsAndOfMissingAnswers(t *testing.T) {
+	aeptest.WithCluster(t, func(c *aeptest.Cluster) {
+		c.Claimant(c.B, "blue", "ann", "there")
+		ask := *c.A.Hub.AskClaims.Load()
+		blue := c.A.Hub.StoredFleet("blue")
+		for _, isMute := range []bool{false, true} {
+			c.C.Mute.Store(isMute)
+			isClaimed, err := ask(map[string][]string{"blue": {"there", "gone"}})
+			there, gone := isClaimed(blue, "there"), isClaimed(blue, "gone")
+			if !there || gone || (err != nil) != isMute {
+				c.T.Errorf("a node is mute: %t; claimed: %t and %t; %v", isMute, there, gone, err)
+			}
+		}
+	})
+}

@@ -81,6 +81,7 @@ func (r *Router) Join(c Cluster) {
 	r.listing = make(chan struct{}, maxListing)
 	r.asking = make(map[*hub.Fleet]int)
 	r.olderNodes.nodes = map[string]*mirroredNode{}
+	r.hub.AskClaims.Store(new(hub.ClaimAsker(r.askBeforeExpiry)))
 	c.Serve(r.serveNode)
 }
 

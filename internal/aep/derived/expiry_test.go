@@ -1,11 +1,14 @@
 package derived_test
 
 import (
+	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
@@ -118,4 +121,36 @@ func TestDepartedFleetGivesItsMemoryBack(t *testing.T) {
 			t.Errorf("after an hour, the log holds %d entries, want 1", n)
 		}
 	})
+}
+
+// Covers R1610.
+func TestClaimOnAnotherNodePreventsAnExpiry(t *testing.T) {
+	f := func(name string, failure error, postponed time.Duration) {
+		t.Run(name, func(t *testing.T) {
+			withAge(t, func(t *testing.T, r *rig) {
+				var hasAsked, isAway atomic.Bool
+				r.hub.AskClaims.Store(new(hub.ClaimAsker(func(map[string][]string) (func(*hub.Fleet, string) bool, error) {
+					hasAsked.Store(true)
+					return func(_ *hub.Fleet, session string) bool { return session != "dead" && !isAway.Load() }, failure
+				})))
+				r.store(startOf("dead"), startOf("claimed"), startOf("ended"), aeptest.OfSession("ended", aeptest.Typed(2, "session.ended", "")))
+				time.Sleep(bufferAge - onePass)
+				if hasAsked.Load() {
+					t.Error("the node has asked before anything was due")
+				}
+				time.Sleep(2 * onePass)
+				r.wantBuffered("ended", false)
+				r.wantBuffered("dead", postponed > 0)
+				time.Sleep(postponed + onePass)
+				r.wantBuffered("dead", false)
+				isAway.Store(true)
+				time.Sleep(40 * time.Second) // the agent may be moving to another node
+				r.wantBuffered("claimed", true)
+				time.Sleep(2 * onePass)
+				r.wantBuffered("claimed", false)
+			})
+		})
+	}
+	f("all nodes answer", nil, 0)
+	f("one is silent", errors.New("no answer"), 10*time.Minute)
 }

@@ -19,6 +19,9 @@ const (
 	upkeepInterval = 30 * time.Second
 	// readsPerRound bounds the summaries that a round reads from the catalog for one fleet.
 	readsPerRound = 32 * catalogPage
+	// maxPostponed is how many passes in a row spare all open sessions because a node does not
+	// say which it claims.
+	maxPostponed = int(10 * time.Minute / upkeepInterval)
 )
 
 // upkeep is the state of the periodic erasing of session summaries. The history's retention does
@@ -27,6 +30,7 @@ const (
 type upkeep struct {
 	returnBy, nextAt, measureAt time.Time
 	savedBytes                  int64 // since the last measurement
+	unanswered                  int   // passes in a row in which a node did not tell its claims
 
 	// What is left of this pass.
 	expiries  []*expiry
@@ -90,7 +94,39 @@ func (d *State) beginExpiries(now int64) (changed bool) {
 		e.idle = f.Buffers.Idle(e.before)
 		d.upkeep.expiries = append(d.upkeep.expiries, e)
 	}
+	if ask := d.hub.AskClaims.Load(); ask != nil {
+		d.upkeep.spareClaimed(*ask, now)
+	}
 	return changed
+}
+
+// spareClaimed takes the open sessions that other nodes claim out of this pass (R1610). Claims
+// are not in the history, so it asks: once, and only if an open session is about to expire.
+func (u *upkeep) spareClaimed(ask hub.ClaimAsker, now int64) {
+	open := map[string][]string{}
+	for _, e := range u.expiries {
+		for _, name := range e.silent {
+			if e.fleet.Summaries.IsUnended(name) {
+				open[e.fleet.Name] = append(open[e.fleet.Name], name)
+			}
+		}
+	}
+	if len(open) == 0 {
+		u.unanswered = 0
+		return
+	}
+	isClaimed, err := ask(open)
+	u.unanswered++
+	if err == nil {
+		u.unanswered = 0
+	}
+	postpones := err != nil && u.unanswered <= maxPostponed
+	for _, e := range u.expiries {
+		table := e.fleet.Summaries
+		e.silent = slices.DeleteFunc(e.silent, func(name string) bool {
+			return table.IsUnended(name) && (table.Keep(name, isClaimed(e.fleet, name), now) || postpones)
+		})
+	}
 }
 
 // expiry erases a fleet's summaries that are older than the history's maximum age, unless their

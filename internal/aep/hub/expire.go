@@ -29,3 +29,7 @@ func (h *Hub) ForgetEvicted(before int64) {
 		}
 	}
 }
+
+// ClaimAsker asks the other nodes of a cluster which of some sessions, given by fleet, are claimed.
+// It blocks. With an error, isClaimed covers only the nodes that have answered.
+type ClaimAsker func(sessions map[string][]string) (isClaimed func(f *Fleet, session string) bool, err error)

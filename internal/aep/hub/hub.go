@@ -46,6 +46,8 @@ type Hub struct {
 	// OnBegin, if not nil, is called for each session that begins in a fleet with owners. Set
 	// it before serving.
 	OnBegin func(f *Fleet, session string)
+	// AskClaims is nil outside a cluster.
+	AskClaims atomic.Pointer[ClaimAsker]
 
 	mu     sync.Mutex // held while a fleet is added or removed
 	byName sync.Map

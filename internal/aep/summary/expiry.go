@@ -62,6 +62,29 @@ func (t *Table) isAttendedLocked(m *summary, now int64) bool {
 	return !m.hasEnded() && (m.heard(now) || t.isClaimedLocked(m))
 }
 
+// IsUnended reports whether a session has a summary in memory, and has not ended.
+func (t *Table) IsUnended(name string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.byName[name]
+	return m != nil && !m.hasEnded()
+}
+
+// Keep notes whether another node has a claim on a session, and reports whether the agent was
+// known to be alive within keptFor. So an agent has time to move from one node to another.
+func (t *Table) Keep(name string, isClaimed bool, now int64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.byName[name]
+	if m == nil {
+		return false
+	}
+	if isClaimed {
+		m.keptMillis = now
+	}
+	return now-m.keptMillis < keptFor.Milliseconds()
+}
+
 // IsKept reports whether a relay has marked a stored summary, within the last keptFor, as
 // having a live agent. Such a summary must not expire.
 func IsKept(it history.Item, now int64) bool {
