@@ -108,7 +108,7 @@ export class Relay {
 		if (!this.#keeper || !error.refusesToken()) throw error;
 		// A socket's refusal is also seen here, because Connection asks over HTTP why a handshake has failed.
 		this.#keeper.forget(token);
-		throw new Denial(`the user is signed out: ${error.message}`, signedOut);
+		throw new Denial(`the relay does not accept the token: ${error.message}`, signedOut);
 	}
 
 	/**

@@ -123,7 +123,7 @@ for (const empty of ["", " \n", null, undefined]) {
 	const { request, alice } = await alicesPage();
 	revoked.add(alice);
 	assert.match(await request(down), failed);
-	assert.match(await request(alice, 500), signedOut);
+	assert.match(await request(alice, 500), /^unauthorized: the relay does not accept the token/);
 	const renewed = signed("alice");
 	const results = [alice, renewed];
 	assert.equal(await request(() => results.shift()), renewed);

@@ -54,8 +54,9 @@ export const together = {
 		const { site, tab, allow } = await startRefund();
 		for (const result of ["", tokenOf("alice", "revoked")]) {
 			site.token = () => result;
-			await assert.rejects(allow(), signedOut);
-			await assert.rejects(tab.transport.stop(), signedOut);
+			const want = result ? { ...signedOut, message: /^the relay does not accept the token/ } : signedOut;
+			await assert.rejects(allow(), want);
+			await assert.rejects(tab.transport.stop(), want);
 		}
 		assert.equal(site.paid, 0);
 		site.token = () => tokenOf("alice");
