@@ -84,9 +84,14 @@ func (k *netLink) Dial(network, address string) (net.Conn, error) {
 
 // dialAny tries a name's addresses in random order, and divides one timeout among them. The
 // client does that only for its own dialer, and package net gives each address at least 2 s.
+// The last address gets the whole timeout, because a share may be less than a round trip.
 func dialAny(hosts []string, dial func(host string, timeout time.Duration) (net.Conn, error)) (conn net.Conn, err error) {
-	for _, i := range rand.Perm(len(hosts)) {
-		conn, err = dial(hosts[i], nats.DefaultTimeout/time.Duration(len(hosts)))
+	timeout := nats.DefaultTimeout / time.Duration(len(hosts))
+	for tried, i := range rand.Perm(len(hosts)) {
+		if tried == len(hosts)-1 {
+			timeout = nats.DefaultTimeout
+		}
+		conn, err = dial(hosts[i], timeout)
 		if err == nil {
 			break
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-func TestDeadAddressesShareOneTimeout(t *testing.T) {
+func TestDeadAddressesTakeLessThanTwoTimeouts(t *testing.T) {
 	var waited time.Duration
 	dial := func(host string, timeout time.Duration) (net.Conn, error) {
 		if host == "alive" {
@@ -20,10 +20,23 @@ func TestDeadAddressesShareOneTimeout(t *testing.T) {
 		return nil, os.ErrDeadlineExceeded
 	}
 	_, err := dialAny([]string{"a", "b", "c", "d"}, dial)
-	if !errors.Is(err, os.ErrDeadlineExceeded) || waited != nats.DefaultTimeout {
+	if !errors.Is(err, os.ErrDeadlineExceeded) || waited >= 2*nats.DefaultTimeout {
 		t.Errorf("four dead addresses: %v after %v", err, waited)
 	}
 	if _, err := dialAny([]string{"a", "alive", "c"}, dial); err != nil {
 		t.Errorf("one live address: %v", err)
+	}
+}
+
+func TestAFarNameWithManyAddressesConnects(t *testing.T) {
+	const roundTrip = 1100 * time.Millisecond
+	_, err := dialAny([]string{"a", "b", "c"}, func(_ string, timeout time.Duration) (net.Conn, error) {
+		if timeout < roundTrip {
+			return nil, os.ErrDeadlineExceeded
+		}
+		return new(net.TCPConn), nil
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }
