@@ -36,31 +36,31 @@ function sharing(lookup, isWanted) {
 }
 
 /**
- * Returns the sockets that a synchronous action begins to open, and has them share their lookups.
- * It replaces two of Node's functions during the action: an Agent takes no lookup for a single request,
+ * Returns the sockets that a synchronous action begins to open, and has them share their lookups, unless they have their own.
+ * It replaces Socket's connect during the action: an Agent takes no lookup for a single request,
  * and before Node 22.17 no diagnostics channel shows a TLS socket.
  * @param {() => void} action
  */
 export function socketsOf(action) {
 	const node = /** @type {NodeJS.Process} */ (runtime);
-	const dns = node.getBuiltinModule("node:dns");
+	const { lookup } = node.getBuiltinModule("node:dns");
 	const { prototype } = node.getBuiltinModule("node:net").Socket;
 	const { connect } = prototype;
-	const { lookup } = dns;
 	/** @type {Socket[]} */
 	const sockets = [];
-	/** @this {Socket} @param {unknown[]} args */
+	const shared = sharing(lookup, () => sockets.some((socket) => !socket.destroyed));
+	/** @this {Socket} @param {any[]} args */
 	function collect(...args) {
 		sockets.push(this);
-		return Reflect.apply(connect, this, args);
+		const [options, listener] = args.flat(); // net.connect passes both in one array
+		const usesDefaultLookup = options?.host && !options.lookup;
+		return Reflect.apply(connect, this, usesDefaultLookup ? [{ ...options, lookup: shared }, listener] : args);
 	}
 	Reflect.set(prototype, "connect", collect);
-	Reflect.set(dns, "lookup", sharing(lookup, () => sockets.some((socket) => !socket.destroyed)));
 	try {
 		action();
 	} finally {
 		Reflect.set(prototype, "connect", connect);
-		Reflect.set(dns, "lookup", lookup);
 	}
 	return sockets;
 }

@@ -75,9 +75,14 @@ assert.equal(onceTheNameExists, false);
 // tls.connect opens its socket in this way, which no diagnostics channel shows before Node 22.17.
 const socket = new Socket();
 const { connect } = socket;
-assert.deepEqual(socketsOf(() => socket.connect(port, "relay.test")), [socket]);
+assert.deepEqual(socketsOf(() => socket.connect({ port, host: "relay.test" })), [socket]);
 assert.equal(socket.connect, connect);
-assert.equal(dns.lookup, lookup);
+
+// A program's own lookup may call Node's with other arguments, so it shares nothing.
+const ownLookup = mock.fn((/** @type {string} */ name) => dns.lookup(name, () => {}));
+socketsOf(() => new Socket().connect({ port, host: "relay.test", lookup: ownLookup }));
+assert.equal(ownLookup.mock.callCount(), 1);
+assert.equal(pending.length, 2);
 
 // Bun 1.3 cannot open a tunnel with node:http, so fetch probes for its sockets too.
 Object.assign(globalThis, { Bun: {}, fetch: async () => Response.json({ ok: true }) });
