@@ -42,10 +42,15 @@ func (s *buffer) ending() *ending {
 	var keys []uint64
 	left := maxEndingEntries
 	for _, c := range slices.Backward(s.order.chunks) {
+		if left <= 0 {
+			n.unknown = max(n.unknown, c.high)
+			continue
+		}
 		for _, sl := range slices.Backward(c.live()) {
 			e := sl.entry
 			kinded, ok := e.Event.(KindedEvent)
-			if ok = ok && left > 0 && !e.Less(s.floor); ok {
+			mayBeResent := s.hasPrior && !s.prior.Less(e.Sequence)
+			if ok = ok && left > 0 && !e.Less(s.floor) && !mayBeResent; ok {
 				keys = kinded.AppendKindKeys(keys[:0])
 				ok = n.add(s, e, keys)
 			}

@@ -94,3 +94,17 @@ func TestAnEndingRulesOutOnlyWhatItHasExamined(t *testing.T) {
 	f("too many kinds", 99, maxEndingKeys+1, 99)
 	f("too many entries", 2*maxEndingEntries, maxEndingEntries+1, 1)
 }
+
+// Covers R4523.
+func TestAnEndingDoubtsTheChunksThatItSkips(t *testing.T) {
+	b, _ := newBuffers(Config{EventsPerSession: 2 * maxEndingEntries, Sessions: 1})
+	for i := range 2 * maxEndingEntries {
+		e := newEntry("s", stream.Sequence{Seq: int64(i)}, 1)
+		e.Event = kindedEvent{}
+		b.Put(e, keyOf(uint64(i)))
+	}
+	b.Expire("s", 1, always)
+	if n := b.dropped.endingOf("s"); n.unknown != maxEndingEntries {
+		t.Errorf("the ending is %+v", n)
+	}
+}

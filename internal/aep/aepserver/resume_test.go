@@ -123,13 +123,17 @@ func TestResumeAfterTheLastEventOfAnExpiredSession(t *testing.T) {
 
 // Covers R4523.
 func TestAFilteredStreamResumesInAnExpiredSession(t *testing.T) {
-	// A name with a "?" is a question, and only the session c has not expired.
+	// A name with a "?" is a question, and only the session c has not expired. b also expires at a "|".
 	f := func(published, id, want string) {
 		t.Helper()
 		r := aeptest.NewRig(t, 64<<20)
 		publisher := r.Upgrade()
 		publisher.Say(aeptest.HelloText)
 		for name := range strings.FieldsSeq(published) {
+			if name == "|" {
+				r.Config.Buffers.Expire("b", math.MaxInt64, func() bool { return true })
+				continue
+			}
 			e := relaytest.Event{ID: name, Session: name[:1], Seq: uint64(name[1] - '0')}
 			if strings.Contains(name, "?") {
 				e.Type = "attention.requested"
@@ -154,4 +158,6 @@ func TestAFilteredStreamResumesInAnExpiredSession(t *testing.T) {
 	f("b0 b2? c0? b1? b3", "b:0:2", "[replay-exhausted b 0:4] c0")  // a late question
 	f("b0 b1? c0? b1?? b2", "b:0:1", "[replay-exhausted b 0:3] c0") // two at one position
 	f("c0? b5? b6", "b:0:5", "[replay-exhausted b 0:7] c0")         // it may have been resent
+	f("b0 b1? c0? | b0 b1? b2", "b:0:1", "[replay-exhausted b 0:3] c0")
+	f("b0 b1? c0? | b2 b3? b4 c1?", "b:0:3", "c1")
 }
