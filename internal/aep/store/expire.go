@@ -115,5 +115,7 @@ func (a *agedOut) hasNothingFor(g *auth.Grant, at history.Cursor, w *window, bef
 	if a == nil || a.window != w || a.next < before || g.AllFleets {
 		return false
 	}
-	return !at.Before(a.floor) && !at.Before(a.last[g.Fleet])
+	// After a rollback, later batches have the numbers of those that the reader has seen.
+	hasPassed := func(c history.Cursor) bool { return !at.Before(c) && at.Time >= c.Time }
+	return hasPassed(w.floor) && hasPassed(a.floor) && hasPassed(a.last[g.Fleet])
 }

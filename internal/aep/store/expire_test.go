@@ -54,6 +54,10 @@ func TestOnlyAFleetsOwnExpiredEventsMakeAGap(t *testing.T) {
 		foreign.Log++
 		foreign.Time--
 		resume("another history", foreign.String(), "[restored] a2")
+		undone := history.ParseCursor(second)
+		undone.Check++
+		undone.Time--
+		resume("a1 has the number of a batch that a rollback took", undone.String(), "[trimmed] a2")
 
 		r.TurnWindow()
 		log.Trim()

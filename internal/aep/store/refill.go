@@ -137,10 +137,10 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 		if i >= held {
 			left = 1
 		}
-		described, _ := f.Summaries.Description(w.Session, everything)
+		described, isHeld := f.Summaries.Description(w.Session, everything) // a trim may have taken it
 		need.Events += int64(min(left, described.EventCount()))
 		end := &sessionEnd{fleet: f, rank: i, write: w, highest: described.Position}
-		if w.At.Batch <= upTo {
+		if isHeld && w.At.Batch <= upTo {
 			r.ends = append(r.ends, end)
 		}
 		want.Take = func(record *history.Record) bool {
