@@ -411,11 +411,11 @@ func TestLockAloneDecidesOnALocalFileSystem(t *testing.T) {
 		writer, reader string
 		locked, due    bool
 	}{
-		"a crash":              {writer: "ext", reader: "ext", due: true},
-		"a living neighbour":   {writer: "ext", reader: "ext", locked: true},
+		"a crash":              {writer: "ext4", reader: "ext4", due: true},
+		"a living neighbour":   {writer: "ext4", reader: "ext4", locked: true},
 		"an overlay on top":    {writer: "tmpfs", reader: "overlay"},
-		"the server's adapter": {writer: "ext"},
-		"a client's, or 1.5.0": {reader: "ext"},
+		"the server's adapter": {writer: "ext4"},
+		"a client's, or 1.5.0": {reader: "ext4"},
 		"two clients":          {},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 var bootID = sync.OnceValue(func() string {
@@ -83,22 +82,37 @@ func Device(path string) uint64 {
 	return uint64(stat.Dev)
 }
 
-// localFileSystems names types by their number in statfs(2). Records store the names.
-var localFileSystems = map[uint32]string{
-	unix.BCACHEFS_SUPER_MAGIC:  "bcachefs",
-	unix.BTRFS_SUPER_MAGIC:     "btrfs",
-	unix.EXT4_SUPER_MAGIC:      "ext", // also ext2 and ext3
-	unix.F2FS_SUPER_MAGIC:      "f2fs",
-	unix.OVERLAYFS_SUPER_MAGIC: "overlay",
-	unix.TMPFS_MAGIC:           "tmpfs",
-	unix.XFS_SUPER_MAGIC:       "xfs",
-	0x2fc12fc1:                 "zfs", // not part of Linux, so package unix lacks it
+var localFileSystems = []string{"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "overlay", "tmpfs", "xfs", "zfs"}
+
+// mountTable is replaced in tests. For its format, see proc_pid_mountinfo(5).
+var mountTable = "/proc/self/mountinfo"
+
+// LocalFileSystem returns the type of a directory's file system, if only one kernel at a time
+// mounts that type. It is empty for any other, such as NFS, FUSE, virtiofs or 9p.
+//
+// It does not ask statfs(2), which on 9p reports the type of the server's file system.
+func LocalFileSystem(dir string) string {
+	prefix := mountID(dir) + " "
+	mounts, _ := os.ReadFile(mountTable) // without it, nothing is local
+	for line := range strings.Lines(string(mounts)) {
+		_, rest, _ := strings.Cut(line, " - ")
+		name, _, _ := strings.Cut(rest, " ")
+		if strings.HasPrefix(line, prefix) && slices.Contains(localFileSystems, name) {
+			return name
+		}
+	}
+	return ""
 }
 
-// LocalFileSystem returns the type of a path's file system, if only one kernel at a time
-// mounts that type. It is empty for any other, such as NFS, FUSE, virtiofs or 9p.
-func LocalFileSystem(path string) string {
-	var stat syscall.Statfs_t
-	_ = syscall.Statfs(path, &stat) // leaves zero
-	return localFileSystems[uint32(stat.Type)]
+// mountID returns the number of a directory's mount, or "": see proc_pid_fdinfo(5).
+func mountID(dir string) string {
+	f, err := os.Open(dir)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = f.Close() }()
+	info, _ := os.ReadFile(fmt.Sprintf("/proc/self/fdinfo/%d", f.Fd()))
+	_, rest, _ := strings.Cut(string(info), "mnt_id:")
+	id, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(id)
 }
