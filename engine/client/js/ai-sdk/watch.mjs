@@ -44,6 +44,8 @@ export class Watch {
 	#isRefreshing = false;
 	#isAwaitingRelay = false;
 	#failures = 0;
+	/** False if the latest onChange has returned none. */
+	#getsTranscripts = true;
 	/** @type {Unconfirmed[]} the prompts that no transcript has had yet, oldest first */
 	#unconfirmed = [];
 
@@ -179,8 +181,10 @@ export class Watch {
 
 	/** Looks for a prompt in the transcript now, and when a worker has had the time to save it (R4630). @param {Failure} failure */
 	async #awaitPrompt(failure) {
+		// A reload takes the prompt off the page. If it cannot come back, a retry would regenerate the previous reply.
+		if (!this.#options.onRefusal || !this.#getsTranscripts) return;
 		this.#refresh();
-		if (!failure.prompt || !this.#options.onRefusal) return;
+		if (!failure.prompt) return;
 		const awaited = { ...failure, isDue: false };
 		this.#unconfirmed = [...this.#unconfirmed, awaited].slice(-maxUnconfirmed);
 		await sleep(savingTime, this.#life.signal);
@@ -246,6 +250,7 @@ export class Watch {
 			const due = this.#unconfirmed.filter(({ isDue }) => isDue);
 			try {
 				const transcript = await this.#options.onChange();
+				this.#getsTranscripts = Array.isArray(transcript);
 				if (Array.isArray(transcript)) this.#settlePrompts(transcript, due);
 				for (const reading of tab.busy) reading.showAgain();
 				failures = 0;

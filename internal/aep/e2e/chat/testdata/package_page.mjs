@@ -416,9 +416,19 @@ export const alone = {
 		assert.deepEqual(refused, ["hi", "three"]);
 	}),
 
-	"without a transcript, a prompt only keeps its error": simulated(async () => {
-		const { page, refused } = await sendOffline({}, { onChange() {} });
+	"without onRefusal, a prompt stays on the page for a retry": simulated(async () => {
+		const { page } = await sendOffline({}, { onRefusal: undefined });
 		await pass(10_000);
+		assert.deepEqual([page.lines(), page.chat.error?.message], [["hi"], "No."]);
+	}),
+
+	"without a transcript, a prompt only keeps its error": simulated(async () => {
+		let loads = 0;
+		const { page, refused } = await sendOffline({}, { onChange: () => void loads++ });
+		const before = loads;
+		await page.chat.sendMessage({ text: "again" });
+		await pass(10_000);
+		assert.equal(loads, before);
 		await page.chat.resumeStream();
 		assert.deepEqual([refused, page.chat.error?.message, page.problems], [[], "No.", []]);
 	}),
