@@ -135,7 +135,7 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 		"idle-timeout": "7s", "shutdown-delay": "7s", "delay": "7s", "min-delay": "7s", "watch-tick": "7s",
 		"firehose-wait-for-producer": "1", "sync-registration": "nobody",
 		"history": "7777777", "history-age": "7m0s", "history-sync": "off", "board": "off", "cluster": "tls://a.example:7", "cluster-replicas": "5",
-		"push": "off", "push-hosts": "push.example:7", "memory-limit": "777777777",
+		"push": "off", "push-hosts": "push.example:7", "memory-limit": "777777777", "max-subscriber-age": "7s",
 	}
 	env := map[string][]string{ // what a flag has no effect without
 		"tls-cert": withTLS[1:], "tls-key": withTLS[:1], "tls-host": withTLS, "tls-port": withTLS, "domain": withACME, "acme-directory": withACME,
@@ -143,6 +143,7 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 		"history-age":                {"SLUICE_HISTORY=1GiB"},
 		"cluster-domain":             {"SLUICE_CLUSTER=a.example"},
 		"cluster-name":               {"SLUICE_CLUSTER=a.example"},
+		"max-subscriber-age":         {"SLUICE_CLUSTER=a.example"},
 		"cluster-cert":               {"SLUICE_CLUSTER_KEY=k"},
 		"cluster-key":                {"SLUICE_CLUSTER_CERT=c"},
 		"ingest-burst":               {"SLUICE_INGEST_RATE=1"},
