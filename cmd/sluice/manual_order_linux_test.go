@@ -13,7 +13,7 @@ func TestManualInReadingOrder(t *testing.T) {
 	t.Parallel()
 	r := manual.NewRunner(t)
 	r.RunAll([]manual.Example{{Mode: "serve", Text: "sluice up --no-open --port 8787", Argument: "Press Ctrl-C"}})
-	for _, page := range []string{"publishing.md", "reading.md", "reference/clients.md", "reference/history.md", "reference/usage.md"} {
+	for _, page := range []string{"publishing.md", "reading.md", "reference/wire.md", "reference/history.md", "reference/usage.md"} {
 		t.Log(page)
 		for _, e := range manual.Examples(manual.Page(t, page)) {
 			if e.Heading == "Deleting a session" { // few readers tidy up
