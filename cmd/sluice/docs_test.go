@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +18,7 @@ import (
 var update = flag.Bool("update", false, "write docs/reference/cli.md anew")
 
 const cliIntroduction = "# The command line\n\n<!-- examples: test TestHelpExamplesParse -->\n\n" +
-	"This page is generated from `--help` by `make generate`.\n\n" +
+	"This page is generated from `--help` by `make generate`. Every command takes `--help` or `-h`.\n\n" +
 	"- Times and sizes accept [units](settings.md#units), such as `10m`, `7d` and `1GiB`.\n" +
 	"- An input file named `-` is standard input. This does not apply to state and\n" +
 	"  cursor files, or the token file of `serve`, which are rewritten or read again.\n" +
@@ -39,14 +40,23 @@ func TestCLIDocument(t *testing.T) {
 		t.Fatal(err)
 	}
 	root.Command("completion").Commands = nil // one per shell, without flags
-	text, sections := cliIntroduction, ""
+	text := cliIntroduction
+	var names, helps []string
 	for _, top := range slices.Concat(groupCommands(root)) {
 		eachCommand(top, "sluice "+top.Name, func(c *cli.Command, name string) {
 			text += fmt.Sprintf("| [%s](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), c.Usage)
-			sections += section(t, name)
+			names = append(names, name)
+			helps = append(helps, helpOption.ReplaceAllString(helpOf(t, name), ""))
 		})
 	}
-	text += sections
+	common := commonOptions(helps)
+	text += "\n## Common options\n\nEach command below names those that it takes.\n\n| Option | Meaning |\n|---|---|\n"
+	for _, o := range common {
+		text += fmt.Sprintf("| `%s` | %s |\n", o.flag, o.meaning)
+	}
+	for i, name := range names {
+		text += section(name, helps[i], common)
+	}
 	if *update {
 		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
@@ -79,15 +89,52 @@ func helpOf(t *testing.T, name string) string {
 	return o.Stdout
 }
 
-// section returns the help of one command under a heading.
-func section(t *testing.T, name string) string {
-	t.Helper()
+var (
+	optionLine   = regexp.MustCompile(`(?m)^   (--\S+(?: \S+)*)  +(.+)\n`)
+	helpOption   = regexp.MustCompile(`(?m)^   --help, -h .*\n`)
+	emptyOptions = regexp.MustCompile(`(?m)^(GLOBAL )?OPTIONS:\n(\n|\z)`)
+)
+
+// helpEntry is one option in a command's help.
+type helpEntry struct{ flag, meaning string }
+
+// commonOptions returns the options that ten or more commands explain in the
+// same words.
+func commonOptions(helps []string) []helpEntry {
+	var common []helpEntry
+	uses := map[helpEntry]int{}
+	for _, m := range optionLine.FindAllStringSubmatch(strings.Join(helps, "\n"), -1) {
+		entry := helpEntry{m[1], m[2]}
+		uses[entry]++
+		if uses[entry] == 10 {
+			common = append(common, entry)
+		}
+	}
+	return common
+}
+
+// section returns the help of one command under a heading. It only names the
+// common options.
+func section(name, help string, common []helpEntry) string {
+	var flags []string
+	for _, m := range optionLine.FindAllStringSubmatch(help, -1) {
+		if slices.Contains(common, helpEntry{m[1], m[2]}) {
+			help = strings.Replace(help, m[0], "", 1)
+			flags = append(flags, "`"+strings.Fields(m[1])[0]+"`")
+		}
+	}
+	help = emptyOptions.ReplaceAllString(help, "")
+
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s %s\n\n```text\n", strings.Repeat("#", len(strings.Fields(name))), name)
-	for line := range strings.Lines(strings.TrimSpace(cmdline.WrapHelp(helpOf(t, name), maxHelpColumns))) {
+	for line := range strings.Lines(strings.TrimSpace(cmdline.WrapHelp(help, maxHelpColumns))) {
 		b.WriteString(strings.TrimRight(line, " \n") + "\n")
 	}
-	return b.String() + "```\n"
+	b.WriteString("```\n")
+	if len(flags) > 0 {
+		fmt.Fprintf(&b, "\n[Common options](#common-options): %s\n", strings.Join(flags, ", "))
+	}
+	return b.String()
 }
 
 // Each command says what it does, and shows how it is called.
