@@ -171,7 +171,7 @@ func TestJoin(t *testing.T) {
 	clean := NewRing(Bounds{Frames: 4, Bytes: 1 << 20})
 	clean.Start(1000, 40)
 	publish(t, clean, 1001, 1010, 1)
-	f("F27, F42, case 9", clean, 40, 1, Replay)
+	f("F27, case 9", clean, 40, 1, Replay)
 	f("F27 another cursor", clean, 39, 1, Outdated)
 	if err := clean.Listening(); err != nil {
 		t.Fatal(err)

@@ -72,7 +72,7 @@ func TestLocalZoneIsComparedWithItsName(t *testing.T) {
 	f("Europe/London", 1, false)
 }
 
-// Covers R4751.
+// Covers R2646.
 func TestMountedZoneIsNamedByItsOrigin(t *testing.T) {
 	dir := t.TempDir()
 	link, target, table := filepath.Join(dir, "localtime"), filepath.Join(dir, "zoneinfo", "UTC"), filepath.Join(dir, "mountinfo")

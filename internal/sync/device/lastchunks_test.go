@@ -39,7 +39,7 @@ func (h *house) syncWithout(d *Device, request string) {
 	}
 }
 
-// No cursor reveals these restores. Covers R4465 and R4466.
+// No cursor reveals these restores. Covers D54 and R4466.
 func TestChunksReturnAfterARestore(t *testing.T) {
 	t.Parallel()
 	lateChunks := func(h *house, d *Device) {

@@ -55,7 +55,7 @@ func openBrowsers(t *testing.T) chan string {
 	return idle
 }
 
-// Covers R1140, R1539, R1543, R1633, R1643, R1750, R1751, R1752, R1753, R1754 and R1755.
+// Covers R1140, R1539, R1543, R1633, R1643, R1742, R1750, R1751, R1753, R1754 and R1755.
 // Covers R2160, R2161, R2162, R2163, R2164, R2165, R2166, R2167, R2168, R2169 and R2170.
 func TestBoard(t *testing.T) {
 	browsers := openBrowsers(t)

@@ -71,7 +71,7 @@ func TestFirehosePublishOff(t *testing.T) {
 
 // F48, case 42: at a clean stop consumers get what was published, and the
 // connection ends without a close frame. The next start goes on behind it, and
-// whoever has everything is told nothing (F27, F42).
+// whoever has everything is told nothing (F27).
 func TestFirehoseCleanStop(t *testing.T) {
 	data := t.TempDir()
 	f := fixture.Start(t, fixture.FirehoseEnv("SLUICE_DATA", data, "SLUICE_LOOPS", "2"))
