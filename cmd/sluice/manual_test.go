@@ -30,6 +30,19 @@ func TestManual(t *testing.T) {
 	}
 }
 
+func TestOnlyOneOfTheReadmesFleetsReadsTheEvent(t *testing.T) {
+	t.Parallel()
+	r := manual.NewRunner(t)
+	r.RunAll(manual.Examples(manual.Page(t, "../README.md")))
+	acme, globex, _ := strings.Cut(r.Read(r.Last), ": replay-complete")
+	if !strings.Contains(acme, `data: {"aep":"0.1","id":"demo-0",`) {
+		t.Errorf("the publisher's fleet lacks the event:\n%s", acme)
+	}
+	if strings.Contains(globex, "data:") || !strings.Contains(globex, ": replay-complete") {
+		t.Errorf("the other fleet did not get an empty replay:\n%s", globex)
+	}
+}
+
 // manualPages returns the names of the README and all pages, relative to docs.
 func manualPages(t *testing.T) []string {
 	names := []string{"../README.md"}

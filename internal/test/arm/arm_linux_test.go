@@ -17,7 +17,7 @@ import (
 
 // The runner replaces these ports with free ones.
 const (
-	plainURL = "http://127.0.0.1:8787"
+	plainURL = "http://127.0.0.1:8790"
 	tlsPort  = "8789"
 	tlsURL   = "https://127.0.0.1:" + tlsPort
 )
@@ -52,14 +52,17 @@ func newRunner(t *testing.T) *manual.Runner {
 func TestTheReadmesExampleOverTLS(t *testing.T) {
 	t.Parallel()
 	r := newRunner(t)
-	r.Serve("make run")
-	example := manual.ExampleUnder(t, "../README.md", "In my platform", "sh")
-	example.Text = strings.ReplaceAll(example.Text, plainURL, tlsURL)
-	if !strings.Contains(example.Text, tlsURL) {
-		t.Fatalf("the example does not use %s", plainURL)
+	for _, example := range manual.Examples(manual.Page(t, "../README.md")) {
+		if example.Heading != "In my platform" {
+			continue
+		}
+		example.Text = strings.ReplaceAll(example.Text, plainURL, tlsURL)
+		if strings.Contains(example.Text, "http://") {
+			t.Fatalf("the example does not use %s", plainURL)
+		}
+		r.RunAll([]manual.Example{example})
 	}
-	r.Run(example)
-	r.Await(manual.ExampleUnder(t, "../README.md", "In my platform", "text").Text, r.Last)
+	r.Await(`data: {"aep":"0.1","id":"demo-0",...}`, r.Last)
 }
 
 func TestSubscribersGetEveryEventAcrossAKill(t *testing.T) {
