@@ -39,19 +39,22 @@ class Wire(ClientConnection):
 
     def write_all(self, texts: Sequence[bytes]) -> None:
         """Sends text messages with one write, unless the connection is closing."""
-        if texts and self.state is State.OPEN:
+        if texts and self._is_open():
             for text in texts:
                 self.protocol.send_text(text)
             self.transport.write(b"".join(self.protocol.data_to_send()))
 
     async def send_all(self, texts: Sequence[bytes]) -> None:
         """Sends text messages with at most two writes."""
-        is_open = self.state is State.OPEN and not self.transport.is_closing()
-        if is_open and self.transport.get_write_buffer_size() == 0:
+        if self._is_open() and self.transport.get_write_buffer_size() == 0:
             self.write_all(texts)  # send costs more, and the next call waits for room
             return
         self.write_all(texts[:-1])
         await self.send(texts[-1], text=True)  # waits for room, and reports a close
+
+    def _is_open(self) -> bool:
+        # After a failed write, the state stays OPEN until the loop's next turn.
+        return self.state is State.OPEN and not self.transport.is_closing()
 
     def unsent_bytes(self) -> int:
         """Returns how many written bytes the peer has not taken, as far as is known."""

@@ -164,6 +164,21 @@ class Connected(unittest.IsolatedAsyncioTestCase):
                 await let_tasks_run()
             send.assert_not_called()
 
+    async def test_calls_do_not_write_to_a_broken_socket(self) -> None:
+        async with connect(on_problem=lambda _: None) as client:
+            session = client.session()
+            with patch.object(
+                Wire, "write_all", autospec=True, side_effect=Wire.write_all
+            ) as write_all:
+                await session.emit("session.started")
+                await client.flush()
+            wire = write_all.call_args.args[0]
+            block(0.06)
+            wire.transport.abort()  # the connection learns of it in the next turn
+            with patch.object(wire.transport, "write") as write:
+                await session.emit("tool.completed")
+            write.assert_not_called()
+
 
 class Blocking(unittest.TestCase):
     def test_events_after_a_pause_leave_before_emit_returns(self) -> None:  # R2755
