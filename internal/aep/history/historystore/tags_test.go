@@ -2,6 +2,7 @@ package historystore
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -55,6 +56,45 @@ func TestATrimReadsFewRowsBeyondThoseThatItDrops(t *testing.T) {
 	if read > 20 {
 		t.Errorf("read %d rows to drop two", read)
 	}
+}
+
+// Covers R1811: whichever tags are known, a trim gets a fleet's oldest rows and skips none.
+func TestTheOldestRowsEndWithALargeOne(t *testing.T) {
+	batches := sized(3*blockRows, "b", 1000)
+	const first, large, last = blockRows + 2, blockRows + 6, 2*blockRows + 3
+	for _, number := range []int{first, first + 2, large, large + 2, last} {
+		batches[number-1].Fleet = "g"
+	}
+	batches[large-1].Parts[0].Data = make([]byte, sqldb.PageBytes)
+	l := stepped(t, 0)
+	commit(t, l, batches...)
+	commit(t, l, sized(1, "b", 1000)...) // the last commit is spared
+
+	f := func(dropped uint64, atLeast int64, want ...uint64) {
+		t.Helper()
+		for _, known := range [][]uint64{nil, {0}, {0, 1}, {0, 2}, {0, 1, 2}} {
+			wantErr(t, l.read(func(c *sqldb.Conn, kept *totals) error {
+				kept.tags = new(rowTags)
+				for _, block := range known {
+					_, err := kept.tags.readBlock(c, block*blockRows, (block+1)*blockRows)
+					wantErr(t, err, nil)
+				}
+				h := *kept.holder("fg")
+				h.dropped.Batch = dropped
+				rows, err := kept.oldestOf(c, h, atLeast, kept.last)
+				if !slices.EqualFunc(rows, want, func(r oldRow, number uint64) bool { return r.number == number }) {
+					t.Errorf("after row %d, with the blocks %v: got %+v, want %v", dropped, known, rows, want)
+				}
+				return err
+			}), nil)
+		}
+	}
+	f(0, 1000, first)
+	f(0, 1001, first, first+2)
+	f(0, math.MaxInt64, first, first+2, large)
+	f(first+2, math.MaxInt64, large)
+	f(large+2, math.MaxInt64, last)
+	f(last, math.MaxInt64)
 }
 
 func TestTagsEndWithARollback(t *testing.T) {
