@@ -123,3 +123,31 @@ func TestTotalsBeyondTheLimitGetAWarning(t *testing.T) {
 		}
 	})
 }
+
+// Covers R3021 and R3022.
+func TestSavesDoNotRestWhileOwnersExceedTheMemoryLimit(t *testing.T) {
+	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
+		for i := range 20 {
+			name := fmt.Sprint("s", i)
+			text := aeptest.OfSession(name, aeptest.Typed(1, "session.started", `,"sluiceowner":"ann"`))
+			r.submit(history.Record{Fleet: "blue", Session: name, Stamp: history.StampedHolder, Text: []byte(text)})
+		}
+		state := derived.New(r.hub)
+		if !state.MayRest() {
+			t.Error("no rest without a memory limit")
+		}
+
+		r.hub.Memory = memory.Plan{Limit: 1 << 30, Buffers: 1 << 20, Budget: 4 << 10}
+		r.hub.Summaries.FitMemory(r.hub.Memory)
+		r.hub.FitMemory(false)
+		if state.MayRest() {
+			t.Error("a rest, although only a save can free the owners")
+		}
+
+		time.Sleep(11 * time.Minute) // a quiet relay has saved by then
+		r.hub.FitMemory(false)
+		if !state.MayRest() {
+			t.Error("no rest after the owners have left memory")
+		}
+	})
+}
