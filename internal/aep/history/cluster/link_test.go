@@ -40,3 +40,11 @@ func TestAFarNameWithManyAddressesConnects(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A node may start before the name of its NATS exists.
+func TestFailedLookupMayPass(t *testing.T) {
+	_, err := new(netLink).Dial("tcp", "no..name:4222") // malformed, so no server is asked
+	if !errors.Is(markUnavailable(err), ErrUnavailable) {
+		t.Errorf("a start would not try again after: %v", err)
+	}
+}
