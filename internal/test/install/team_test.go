@@ -30,8 +30,12 @@ const (
 	recentDistPrefix  = "SLUICE_TEAM_DIST_" // a recent release's commit follows
 )
 
-// recentReleases are the previous release and the one before it.
-var recentReleases = []struct{ version, commit string }{{"1.4.0", released.V140}, {"1.3.0", released.V130}}
+// recentReleases are the previous release and those back to 1.3.0.
+var recentReleases = []struct{ version, commit string }{
+	{"1.5.0", released.V150},
+	{"1.4.0", released.V140},
+	{"1.3.0", released.V130},
+}
 
 const (
 	teamPage, installPage, upgradePage = "team.md", "reference/install.md", "reference/upgrading.md"

@@ -22,6 +22,7 @@ const (
 	V120 = "e85986e54466110c62efa74cbbdcaca70e4fea5b"
 	V130 = "f2eb02f17f6707692ee291f0d6268741aba6967c"
 	V140 = "f261867998d3fcb0c79a613d6ef95aab715464ab"
+	V150 = "08bf0a273001195e1622f07a1acf7206761928a9"
 )
 
 // marker is in the names of the tests that "make test" skips.

@@ -10,24 +10,29 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
-// releases are the first two with a history, which a7348f6 lacks, and the latest three.
+// releases are the first two with a history, which a7348f6 lacks, and those from 1.2.0 on.
 var releases = []struct {
 	commit string
 	modern bool // it has cursors and rows, and takes OpenTelemetry
 	alike  bool // it has the same totals as this version
 	isSlow bool // only the slow tests run it
 }{
-	{commit: "54ad8439411d7a6f892f9381b8e61a5ce77dba70"},
+	{commit: "54ad8439411d7a6f892f9381b8e61a5ce77dba70", isSlow: true},
 	{commit: released.V100, modern: true},
 	{commit: released.V120, modern: true},
 	{commit: released.V130, modern: true, alike: true, isSlow: true},
-	{commit: released.V140, modern: true, alike: true},
+	{commit: released.V140, modern: true, alike: true, isSlow: true},
+	{commit: released.V150, modern: true, alike: true},
 }
 
 // fromRecentReleases runs a test with the previous release's program. The slow tests repeat it
-// with the release before that.
+// with those back to 1.3.0.
 func fromRecentReleases(t *testing.T, test func(t *testing.T, older string)) {
-	t.Run("1.4.0", func(t *testing.T) { test(t, released.Program(t, released.V140)) })
+	t.Run("1.5.0", func(t *testing.T) { test(t, released.Program(t, released.V150)) })
+	t.Run("1.4.0", func(t *testing.T) {
+		slow.Only(t)
+		test(t, released.Program(t, released.V140))
+	})
 	t.Run("1.3.0", func(t *testing.T) {
 		slow.Only(t)
 		test(t, released.Program(t, released.V130))
