@@ -2976,21 +2976,21 @@ class Publisher {
 
 // ---- attempt.mjs
 // The sockets and lookups of Node's direct attempts.
-// A lookup cannot be cancelled, and Node has two threads for those of the whole program. So attempts share one for each name.
+// A lookup cannot be cancelled, and Node has two threads for those of the whole program. So attempts share them beyond a limit.
 
-/** @type {Map<string, Promise<unknown[]>>} by name; each ends with the arguments of its callback */
+/** @type {Map<string, Set<Promise<unknown[]>>>} by name; each ends with the arguments of its callback */
 const pendingLookups = new Map();
 
 /**
- * Returns a lookup that takes the addresses of a pending one, but not its failure: the name may exist by now.
- * @param {Function} lookup @param {() => boolean} isWanted
+ * Returns a lookup that waits if too many of the name are pending. It then takes their addresses, but not their failure: the name may exist by now.
+ * @param {Function} lookup @param {number} maxLookups @param {() => boolean} isWanted
  */
-function sharing(lookup, isWanted) {
+function sharing(lookup, maxLookups, isWanted) {
 	/** @param {string} name @param {unknown} options @param {Function} done */
 	const shared = (name, options, done) => {
-		const pending = pendingLookups.get(name);
-		if (pending) {
-			void pending.then(([error, ...found]) => {
+		const pending = pendingLookups.get(name) ?? new Set();
+		if (pending.size >= maxLookups) {
+			void Promise.race(pending).then(([error, ...found]) => {
 				if (!error) done(null, ...found);
 				else if (isWanted()) shared(name, options, done);
 			});
@@ -2998,9 +2998,11 @@ function sharing(lookup, isWanted) {
 		}
 		const result = deferred();
 		lookup(name, options, (/** @type {unknown[]} */ ...outcome) => result.resolve(outcome));
-		pendingLookups.set(name, result.promise);
+		pending.add(result.promise);
+		pendingLookups.set(name, pending);
 		void result.promise.then((outcome) => {
-			pendingLookups.delete(name);
+			pending.delete(result.promise);
+			if (pending.size === 0) pendingLookups.delete(name);
 			done(...outcome);
 		});
 	};
@@ -3011,16 +3013,16 @@ function sharing(lookup, isWanted) {
  * Returns the sockets that a synchronous action begins to open, and has them share their lookups, unless they have their own.
  * It replaces Socket's connect during the action: an Agent takes no lookup for a single request,
  * and before Node 22.17 no diagnostics channel shows a TLS socket.
- * @param {() => void} action
+ * @param {number} maxLookups of one name at a time @param {() => void} action
  */
-function socketsOf(action) {
+function socketsOf(maxLookups, action) {
 	const node = /** @type {NodeJS.Process} */ (runtime);
 	const { lookup } = node.getBuiltinModule("node:dns");
 	const { prototype } = node.getBuiltinModule("node:net").Socket;
 	const { connect } = prototype;
 	/** @type {Socket[]} */
 	const sockets = [];
-	const shared = sharing(lookup, () => sockets.some((socket) => !socket.destroyed));
+	const shared = sharing(lookup, maxLookups, () => sockets.some((socket) => !socket.destroyed));
 	/** @this {Socket} @param {any[]} args */
 	function collect(...args) {
 		sockets.push(this);
@@ -3115,10 +3117,10 @@ function globalDispatcher() {
 
 /**
  * Has an Agent of undici connect, with the lookup and the other settings that the program has given it, and withdraws the request before it is written.
- * @param {any} agent @param {URL} relay @param {(hasOpened: boolean) => void} settle
+ * @param {any} agent @param {URL} relay @param {number} maxLookups @param {(hasOpened: boolean) => void} settle
  * @returns {import("node:net").Socket[]} those that the Agent has begun to open
  */
-function connectThrough(agent, relay, settle) {
+function connectThrough(agent, relay, maxLookups, settle) {
 	/** @param {(reason: Error) => void} abort */
 	const start = (abort) => {
 		settle(true);
@@ -3133,7 +3135,7 @@ function connectThrough(agent, relay, settle) {
 		// The interface of undici 6.
 		onConnect: start, onError: fail, onHeaders() {}, onData() {}, onComplete() {},
 	};
-	return socketsOf(() => agent.dispatch({ origin: relay.origin, path: pathAt(relay, "/healthz"), method: "GET", headers: {} }, handler));
+	return socketsOf(maxLookups, () => agent.dispatch({ origin: relay.origin, path: pathAt(relay, "/healthz"), method: "GET", headers: {} }, handler));
 }
 
 /** @param {URL} relay @param {string} route */
@@ -3164,8 +3166,6 @@ async function showsRelay({ status, headers, body }) {
 const firstPatience = 2000;
 /** The same while plain HTTP needs the proxy. Behind a firewall that drops packets, each request waits for it twice. */
 const shortPatience = 300;
-/** The wait for a lookup between the two attempts. A resolver repeats a lost query after 5 s, and a command has 10 s to connect. */
-const lookupPatience = 3000;
 
 /** The proxy that the environment names for the relay. It is used only where no direct connection opens. */
 class Detour {
@@ -3211,9 +3211,6 @@ class Detour {
 		this.#isDirect = undefined;
 		signal.throwIfAborted();
 		await withChild(signal, (child) => within(this.#probe(isBunsFetch, child), 10_000, child, "the request for /healthz"));
-		// The second attempt has to wait for a pending lookup. That gets extra time, unless the proxy has the token already.
-		const earlier = pendingLookups.get(this.relay.hostname);
-		if (earlier && !this.#neededProxy) await within(earlier, lookupPatience, signal, "the lookup").catch(() => signal.throwIfAborted());
 		this.#patience = firstPatience;
 		this.isUsed = !await this.#opensDirectly();
 		this.#patience = firstPatience; // the attempt has doubled it
@@ -3241,9 +3238,11 @@ class Detour {
 	/** Reports whether a direct connection opens. It sends no request, so none can reach the relay twice. @returns {Promise<boolean>} */
 	async #opensDirectly() {
 		const result = deferred();
+		// One lookup that hangs must not show the token to the proxy. Once the proxy has it, leave a thread to the program.
+		const maxLookups = this.#neededProxy ? 1 : 2;
 		const sockets = this.#isBun
 			? [this.#node.getBuiltinModule("node:net").connect(endpointOf(this.relay)).on("error", () => result.resolve(false))]
-			: connectThrough(globalDispatcher().dispatcher, this.relay, result.resolve);
+			: connectThrough(globalDispatcher().dispatcher, this.relay, maxLookups, result.resolve);
 		for (const socket of sockets) socket.on("connect", () => result.resolve(true));
 		const deadline = new Deadline(this.#neededProxy ? shortPatience : this.#patience, () => {
 			this.#patience = Math.min(2 * this.#patience, 8000); // the direct way may only be slow

@@ -37,7 +37,7 @@ func TestOnlyTheFirstRequestWaitsLongForASilentFirewall(t *testing.T) {
 }
 
 // Covers R4453.
-func TestDirectAttemptsKeepOneLookupInFlight(t *testing.T) {
+func TestDirectAttemptsPassAHungLookupAndBoundTheirOwn(t *testing.T) {
 	runNode(t, "--no-warnings", "testdata/lookups.mjs")
 }
 

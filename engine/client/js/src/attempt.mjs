@@ -1,24 +1,24 @@
 // The sockets and lookups of Node's direct attempts.
-// A lookup cannot be cancelled, and Node has two threads for those of the whole program. So attempts share one for each name.
+// A lookup cannot be cancelled, and Node has two threads for those of the whole program. So attempts share them beyond a limit.
 
 import { runtime } from "./host.mjs";
 import { deferred } from "./time.mjs";
 
 /** @import { Socket } from "node:net" */
 
-/** @type {Map<string, Promise<unknown[]>>} by name; each ends with the arguments of its callback */
-export const pendingLookups = new Map();
+/** @type {Map<string, Set<Promise<unknown[]>>>} by name; each ends with the arguments of its callback */
+const pendingLookups = new Map();
 
 /**
- * Returns a lookup that takes the addresses of a pending one, but not its failure: the name may exist by now.
- * @param {Function} lookup @param {() => boolean} isWanted
+ * Returns a lookup that waits if too many of the name are pending. It then takes their addresses, but not their failure: the name may exist by now.
+ * @param {Function} lookup @param {number} maxLookups @param {() => boolean} isWanted
  */
-function sharing(lookup, isWanted) {
+function sharing(lookup, maxLookups, isWanted) {
 	/** @param {string} name @param {unknown} options @param {Function} done */
 	const shared = (name, options, done) => {
-		const pending = pendingLookups.get(name);
-		if (pending) {
-			void pending.then(([error, ...found]) => {
+		const pending = pendingLookups.get(name) ?? new Set();
+		if (pending.size >= maxLookups) {
+			void Promise.race(pending).then(([error, ...found]) => {
 				if (!error) done(null, ...found);
 				else if (isWanted()) shared(name, options, done);
 			});
@@ -26,9 +26,11 @@ function sharing(lookup, isWanted) {
 		}
 		const result = deferred();
 		lookup(name, options, (/** @type {unknown[]} */ ...outcome) => result.resolve(outcome));
-		pendingLookups.set(name, result.promise);
+		pending.add(result.promise);
+		pendingLookups.set(name, pending);
 		void result.promise.then((outcome) => {
-			pendingLookups.delete(name);
+			pending.delete(result.promise);
+			if (pending.size === 0) pendingLookups.delete(name);
 			done(...outcome);
 		});
 	};
@@ -39,16 +41,16 @@ function sharing(lookup, isWanted) {
  * Returns the sockets that a synchronous action begins to open, and has them share their lookups, unless they have their own.
  * It replaces Socket's connect during the action: an Agent takes no lookup for a single request,
  * and before Node 22.17 no diagnostics channel shows a TLS socket.
- * @param {() => void} action
+ * @param {number} maxLookups of one name at a time @param {() => void} action
  */
-export function socketsOf(action) {
+export function socketsOf(maxLookups, action) {
 	const node = /** @type {NodeJS.Process} */ (runtime);
 	const { lookup } = node.getBuiltinModule("node:dns");
 	const { prototype } = node.getBuiltinModule("node:net").Socket;
 	const { connect } = prototype;
 	/** @type {Socket[]} */
 	const sockets = [];
-	const shared = sharing(lookup, () => sockets.some((socket) => !socket.destroyed));
+	const shared = sharing(lookup, maxLookups, () => sockets.some((socket) => !socket.destroyed));
 	/** @this {Socket} @param {any[]} args */
 	function collect(...args) {
 		sockets.push(this);

@@ -1,6 +1,6 @@
 // The choice between a direct connection and the proxy (R4100 to R4102).
 
-import { pendingLookups, socketsOf } from "./attempt.mjs";
+import { socketsOf } from "./attempt.mjs";
 import { runtime } from "./host.mjs";
 import { directRoute, endpointOf } from "./proxy.mjs";
 import { Deadline, deferred, onAbort, withChild, within } from "./time.mjs";
@@ -22,10 +22,10 @@ function globalDispatcher() {
 
 /**
  * Has an Agent of undici connect, with the lookup and the other settings that the program has given it, and withdraws the request before it is written.
- * @param {any} agent @param {URL} relay @param {(hasOpened: boolean) => void} settle
+ * @param {any} agent @param {URL} relay @param {number} maxLookups @param {(hasOpened: boolean) => void} settle
  * @returns {import("node:net").Socket[]} those that the Agent has begun to open
  */
-function connectThrough(agent, relay, settle) {
+function connectThrough(agent, relay, maxLookups, settle) {
 	/** @param {(reason: Error) => void} abort */
 	const start = (abort) => {
 		settle(true);
@@ -40,7 +40,7 @@ function connectThrough(agent, relay, settle) {
 		// The interface of undici 6.
 		onConnect: start, onError: fail, onHeaders() {}, onData() {}, onComplete() {},
 	};
-	return socketsOf(() => agent.dispatch({ origin: relay.origin, path: pathAt(relay, "/healthz"), method: "GET", headers: {} }, handler));
+	return socketsOf(maxLookups, () => agent.dispatch({ origin: relay.origin, path: pathAt(relay, "/healthz"), method: "GET", headers: {} }, handler));
 }
 
 /** @param {URL} relay @param {string} route */
@@ -71,8 +71,6 @@ async function showsRelay({ status, headers, body }) {
 export const firstPatience = 2000;
 /** The same while plain HTTP needs the proxy. Behind a firewall that drops packets, each request waits for it twice. */
 const shortPatience = 300;
-/** The wait for a lookup between the two attempts. A resolver repeats a lost query after 5 s, and a command has 10 s to connect. */
-const lookupPatience = 3000;
 
 /** The proxy that the environment names for the relay. It is used only where no direct connection opens. */
 export class Detour {
@@ -118,9 +116,6 @@ export class Detour {
 		this.#isDirect = undefined;
 		signal.throwIfAborted();
 		await withChild(signal, (child) => within(this.#probe(isBunsFetch, child), 10_000, child, "the request for /healthz"));
-		// The second attempt has to wait for a pending lookup. That gets extra time, unless the proxy has the token already.
-		const earlier = pendingLookups.get(this.relay.hostname);
-		if (earlier && !this.#neededProxy) await within(earlier, lookupPatience, signal, "the lookup").catch(() => signal.throwIfAborted());
 		this.#patience = firstPatience;
 		this.isUsed = !await this.#opensDirectly();
 		this.#patience = firstPatience; // the attempt has doubled it
@@ -148,9 +143,11 @@ export class Detour {
 	/** Reports whether a direct connection opens. It sends no request, so none can reach the relay twice. @returns {Promise<boolean>} */
 	async #opensDirectly() {
 		const result = deferred();
+		// One lookup that hangs must not show the token to the proxy. Once the proxy has it, leave a thread to the program.
+		const maxLookups = this.#neededProxy ? 1 : 2;
 		const sockets = this.#isBun
 			? [this.#node.getBuiltinModule("node:net").connect(endpointOf(this.relay)).on("error", () => result.resolve(false))]
-			: connectThrough(globalDispatcher().dispatcher, this.relay, result.resolve);
+			: connectThrough(globalDispatcher().dispatcher, this.relay, maxLookups, result.resolve);
 		for (const socket of sockets) socket.on("connect", () => result.resolve(true));
 		const deadline = new Deadline(this.#neededProxy ? shortPatience : this.#patience, () => {
 			this.#patience = Math.min(2 * this.#patience, 8000); // the direct way may only be slow

@@ -34,9 +34,9 @@ async function pass(ms) {
 	}
 }
 
-/** @param {boolean} isFound */
-async function endLookup(isFound) {
-	assert.equal(pending.length, 1);
+/** Ends the latest lookup. @param {boolean} isFound @param {number} inFlight */
+async function endLookup(isFound, inFlight = 1) {
+	assert.equal(pending.length, inFlight);
 	const error = isFound ? null : Object.assign(new Error("no answer"), { code: "EAI_AGAIN" });
 	pending.pop()?.(error, [{ address: "127.0.0.1", family: 4 }]);
 	await turn();
@@ -55,16 +55,19 @@ async function takesProxy(firstAttempt, afterProbe) {
 	return "dispatcher" in await route;
 }
 
-const afterOneLostLookup = await takesProxy(2000, async () => {
-	await pass(3100);
-	await endLookup(false);
-	await endLookup(true);
+const whileOneLookupHangs = await takesProxy(2000, async () => {
+	await pass(100);
+	await endLookup(true, 2);
 });
-assert.equal(afterOneLostLookup, false);
+assert.equal(whileOneLookupHangs, false);
+await endLookup(false);
 
 server.closeAllConnections();
 detour.relay.hostname = "other.test"; // the Agent has no connection to it
-assert.equal(await takesProxy(2000, () => pass(5200)), true);
+assert.equal(await takesProxy(2000, () => pass(2200)), true);
+detour.forget();
+assert.equal(await takesProxy(2000, () => pass(2200)), true);
+await endLookup(false, 2); // four attempts have made two lookups
 assert.equal(await takesProxy(300, () => pass(400)), true);
 const onceTheNameExists = await takesProxy(300, async () => {
 	await endLookup(false);
@@ -75,12 +78,12 @@ assert.equal(onceTheNameExists, false);
 // tls.connect opens its socket in this way, which no diagnostics channel shows before Node 22.17.
 const socket = new Socket();
 const { connect } = socket;
-assert.deepEqual(socketsOf(() => socket.connect({ port, host: "relay.test" })), [socket]);
+assert.deepEqual(socketsOf(1, () => socket.connect({ port, host: "relay.test" })), [socket]);
 assert.equal(socket.connect, connect);
 
 // A program's own lookup may call Node's with other arguments, so it shares nothing.
 const ownLookup = mock.fn((/** @type {string} */ name) => dns.lookup(name, () => {}));
-socketsOf(() => new Socket().connect({ port, host: "relay.test", lookup: ownLookup }));
+socketsOf(1, () => new Socket().connect({ port, host: "relay.test", lookup: ownLookup }));
 assert.equal(ownLookup.mock.callCount(), 1);
 assert.equal(pending.length, 2);
 
