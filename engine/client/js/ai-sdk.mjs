@@ -104,7 +104,7 @@ export class SluiceTransport {
 		const tab = this.#tab;
 		const row = await this.#lookUpWhenIdle(abortSignal);
 		if (this.#watching?.aborted) return null; // an onChange has outlived its watch
-		// The transcript may have a dead worker's call as still waiting (R4621). A tab that has not read that run reads it below.
+		// The transcript may have a dead worker's call as still waiting (R4621). A tab that has no copy of that reply reads it below.
 		const isInterrupted = Boolean(row?.run) && row?.run === tab.interrupted;
 		if (isInterrupted && tab.interruptedReply) return streamOf(...tab.interruptedReply, { type: "error", errorText: interruptedText });
 		// The SDK forgets its error if there is nothing to resume.

@@ -1,7 +1,7 @@
 // Turns the events of one run back into the SDK's chunks (R4340 to R4344, R4352).
 import { Replies } from "../client.mjs";
 import { Draft } from "./draft.mjs";
-import { chunksOf } from "./replay.mjs";
+import { cutOffChunksOf } from "./replay.mjs";
 import { boundaryType, chunkType, errorTextOf, fragmentType, runEnds } from "./wire.mjs";
 
 /** @import { Event, Item, Reply } from "../client.mjs" */
@@ -55,11 +55,10 @@ export class Decoder {
 		return [...this.#draft.endings(), { type: "error", errorText }];
 	}
 
-	/** Returns chunks that show again what has been read, with its texts and calls ended. They run no tool. @returns {Json[]} */
+	/** Returns chunks that show again what has been read, if it has open calls to fail. */
 	replay() {
-		const message = this.#draft.cutOff();
-		if (this.#messageId === undefined || message.parts.length === 0) return [];
-		return [{ type: "start", messageId: this.#messageId, messageMetadata: message.metadata }, ...chunksOf(message)];
+		if (this.#messageId === undefined) return [];
+		return cutOffChunksOf({ ...this.#draft.message, id: this.#messageId });
 	}
 
 	/** @param {Event} event */

@@ -1,5 +1,5 @@
 // Turns a saved message back into chunks. A tab that resumes starts from an empty message, so a run that continues one repeats it first (R4316).
-import { isCall, toolNameOf } from "./draft.mjs";
+import { Draft, endOfCall, isCall, toolNameOf } from "./draft.mjs";
 
 /** @import { Json } from "./wire.mjs" */
 
@@ -13,6 +13,13 @@ export function chunksOf({ parts }) {
 		const id = part.id ?? `earlier-${index}`;
 		return [{ type: `${type}-start`, id }, { type: `${type}-delta`, id, delta: text }, { type: `${type}-end`, id, citations, providerMetadata }];
 	});
+}
+
+/** Returns chunks that show a reply again with its open calls failed, or none if it has no such call. They run no tool. @param {Json} reply @returns {any[]} */
+export function cutOffChunksOf(reply) {
+	const endings = reply.parts.filter(isCall).flatMap(endOfCall);
+	if (endings.length === 0) return [];
+	return [{ type: "start", messageId: reply.id, messageMetadata: reply.metadata }, ...chunksOf(new Draft(reply).cutOff())];
 }
 
 /** The input comes as a delta, because a tool-input-available would make each tab run the tool again. @param {Json} part */

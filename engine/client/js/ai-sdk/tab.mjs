@@ -1,6 +1,7 @@
 // What one tab knows of one chat. The transport, its readings and its watch share it.
 import { Reading } from "./reading.mjs";
 import { findPrompt } from "./refusal.mjs";
+import { cutOffChunksOf } from "./replay.mjs";
 import { errorTextOf } from "./wire.mjs";
 
 /** @import { UIMessage, UIMessageChunk } from "ai" */
@@ -18,7 +19,7 @@ export class Tab {
 	posts = 0;
 	/** @type {string | undefined} an open run whose worker has fallen silent */
 	interrupted;
-	/** @type {UIMessageChunk[] | undefined} that run's reply as this tab has ended it, if it was reading */
+	/** @type {UIMessageChunk[] | undefined} what ends the calls of that run's reply, once this tab has read or loaded it */
 	interruptedReply;
 	/** @type {string | undefined} the error of the last run that this tab has seen end */
 	errorText;
@@ -78,9 +79,21 @@ export class Tab {
 
 	/** @param {Failure} failure after which a worker may still save the prompt */
 	setUnconfirmed(failure) {
+		// Without a prompt and a watch, nothing could tell that the reply has begun, and it would end with this error.
+		if (!failure.prompt || this.onUnconfirmed.size === 0) return;
 		this.#failed = { error: failure.refusal.error, unconfirmed: failure };
 		this.errorText = undefined; // it would hide the newer error
 		for (const listener of this.onUnconfirmed) listener(failure);
+	}
+
+	forgetUnconfirmed() {
+		if (this.#failed?.unconfirmed) this.#failed = undefined;
+	}
+
+	/** Prefers the saved copy of an interrupted reply: a worker that has lost only the relay goes on saving. @param {UIMessage | undefined} last of a transcript */
+	noteSavedReply(last) {
+		const hasReply = last?.role === "assistant" && last.parts.length > 0;
+		if (hasReply && this.interrupted !== undefined) this.interruptedReply = cutOffChunksOf(last);
 	}
 
 	/** Forgets the error of an unconfirmed prompt whose reply has begun. @param {UIMessage[]} transcript @param {string | undefined} run the open one */

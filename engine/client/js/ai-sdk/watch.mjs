@@ -184,7 +184,6 @@ export class Watch {
 		// A reload takes the prompt off the page. If it cannot come back, a retry would regenerate the previous reply.
 		if (!this.#options.onRefusal || !this.#getsTranscripts) return;
 		this.#refresh();
-		if (!failure.prompt) return;
 		const awaited = { ...failure, isDue: false };
 		this.#unconfirmed = [...this.#unconfirmed, awaited].slice(-maxUnconfirmed);
 		await sleep(savingTime, this.#life.signal);
@@ -207,7 +206,9 @@ export class Watch {
 	/** A run's start may arrive before the response that names it. @param {string | undefined} run */
 	async #refreshUnlessOwn(run) {
 		await this.#tab.idle();
-		if (!this.#tab.readings.some((reading) => reading.isOwn && reading.run === run)) this.#refresh();
+		if (this.#tab.readings.some((reading) => reading.isOwn && reading.run === run)) return;
+		if (!this.#getsTranscripts) this.#tab.forgetUnconfirmed(); // this may be the failed post's run
+		this.#refresh();
 	}
 
 	/** @param {string} run which has ended */
@@ -251,7 +252,10 @@ export class Watch {
 			try {
 				const transcript = await this.#options.onChange();
 				this.#getsTranscripts = Array.isArray(transcript);
-				if (Array.isArray(transcript)) this.#settlePrompts(transcript, due);
+				if (Array.isArray(transcript)) {
+					tab.noteSavedReply(transcript.at(-1));
+					this.#settlePrompts(transcript, due);
+				}
 				for (const reading of tab.busy) reading.showAgain();
 				failures = 0;
 				this.#lacksMessages = tab.posts !== posts;

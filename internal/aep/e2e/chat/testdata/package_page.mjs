@@ -122,6 +122,54 @@ export const together = {
 		await until(() => page.chat.status === "ready");
 	},
 
+	async "a reply that has started in spite of a 504 ends without the error"() {
+		for (const kind of ["regenerate", "no transcript", "no watch"]) {
+			const app = new App();
+			await app.finish("go");
+			const proceed = holdReply(app);
+			async function fetch(/** @type {unknown} */ _, /** @type {any} */ { body }) {
+				await app.post(JSON.parse(body));
+				return new Response("Too late.", { status: 504 });
+			}
+			function onChange() {
+				page.loads++;
+				page.chat.messages = plain(app.saved);
+				void page.chat.resumeStream();
+			}
+			const page = await open(app, kind === "no transcript" ? { onChange } : {}, { transport: { fetch } });
+			if (kind !== "no watch") {
+				page.watch();
+				await until(() => page.loads === 2);
+			}
+			await (kind === "regenerate" ? page.chat.regenerate() : page.chat.sendMessage({ text: "more" }));
+			await until(async () => (await app.row()).run);
+			if (kind === "no watch") onChange();
+			await until(() => page.lines().at(-1) === "One. " && page.chat.status === "streaming");
+			proceed();
+			await until(() => page.lines().at(-1) === "One. Two." && page.chat.status !== "streaming");
+			assert.equal(page.chat.error, undefined, kind);
+		}
+	},
+
+	async "an interrupted reply does not hide a fuller one in the transcript"() {
+		const way = await line();
+		const app = new App({ url: way.url }, 3000);
+		const paying = gate();
+		const pay = tool({ inputSchema: z.object({}), execute: () => paying.opened.then(() => "paid") });
+		app.generate = (turn) => streamSteps(turn, [[...say("One. "), call("pay")], say("Two.")], { pay });
+		const page = await open(app);
+		const sent = page.chat.sendMessage({ text: "go" });
+		await until(() => page.lines()[1] === "One. " && callsOf(page.chat.lastMessage).length === 1);
+		way.set("cut");
+		await sent;
+		paying.open();
+		await until(() => textOf(app.saved[1]) === "One. Two.");
+		page.watch();
+		await until(() => page.loads === 2);
+		await page.chat.resumeStream();
+		assert.deepEqual([page.lines(), page.chat.error?.message], [["go", "One. Two."], interrupted]);
+	},
+
 	async "an interrupted call fails again after the transcript is loaded, also in a tab that has not read it"() {
 		const way = await line();
 		const app = new App({ url: way.url }, 3000);
