@@ -91,7 +91,8 @@ class Joiner {
 
 	/** Joins all messages until flush, or until the process exits. */
 	start() {
-		if (corked.has(this)) return;
+		const isExiting = Reflect.get(this.#node, "_exiting"); // neither a tick nor a new exit listener would run
+		if (corked.has(this) || isExiting) return;
 		if (corked.size === 0) this.#node.on("exit", flushAll);
 		corked.add(this);
 		this.#tcp.cork();

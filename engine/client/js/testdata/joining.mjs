@@ -93,6 +93,13 @@ writes.length = 0;
 for (let i = 0; i < 1500; i++) session.emit(type);
 await client.flush();
 assert.equal(Math.max(...writes.map((types) => types.length)), 256);
-await client.close();
 assert.equal(process.listenerCount("exit"), exitListeners);
-console.log("passed");
+
+// No tick follows the program's own exit listener.
+process.on("exit", () => {
+	writes.length = 0;
+	emit(50);
+	assert.equal(written(), 50);
+	console.log("passed");
+});
+process.exit();
