@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
+from multiprocessing import parent_process
 from typing import TypeVar
 
 from ._errors import SluiceError, require
@@ -21,6 +22,8 @@ from ._turns import EARLY_WRITES, PAUSE_SECONDS
 _T = TypeVar("_T")
 
 _MAX_HANDED_BYTES = 256 << 10
+
+_IMPORTING_PROCESS = os.getpid()
 
 # These versions start no thread once the main one has ended, as in atexit.
 _NEEDS_THREAD_EARLY = (3, 12) <= sys.version_info < (3, 12, 3)
@@ -43,6 +46,7 @@ class Loop:
         self._published_at = 0.0
         self._in_burst = 0  # calls of publish since its last pause
         self._is_closing = False
+        self._is_in_worker = False
         self._process = 0  # of the first work
         self._lock = threading.RLock()  # no work arrives after the stop
         self._stop = asyncio.Event()
@@ -74,6 +78,7 @@ class Loop:
         with self._lock:
             require(not self.is_stopped, "the client is closed")
             if not self._started.done():
+                self._is_in_worker = _is_worker()
                 self._start_thread()
                 self._wake.set()
             loop = self._started.result()
@@ -90,11 +95,13 @@ class Loop:
 
         The first events after a pause wait for the loop to write them, because the
         caller may next end the process, or keep all other threads from running.
+        In a worker process all events wait.
         """
         if time.monotonic() - self._published_at >= PAUSE_SECONDS:
             self._in_burst = 0
         self._in_burst += 1
-        if self._in_burst <= EARLY_WRITES or not self._hand_over(queue, size, joined):
+        must_wait = self._is_in_worker or self._in_burst <= EARLY_WRITES
+        if must_wait or not self._hand_over(queue, size, joined):
             self.call(work)
         self._published_at = time.monotonic()
 
@@ -191,6 +198,14 @@ class Loop:
             self._started.result().call_soon_threadsafe(self._stop.set)
         if self._thread:
             self._thread.join(1)  # a name lookup cannot be interrupted
+
+
+def _is_worker() -> bool:
+    """Reports whether this is a child of fork or of multiprocessing.
+
+    Those usually end without atexit, so nothing would send what was handed over.
+    """
+    return os.getpid() != _IMPORTING_PROCESS or parent_process() is not None
 
 
 _early_loops: weakref.WeakSet[Loop] = weakref.WeakSet()

@@ -5,6 +5,7 @@ Afterwards it writes to the socket itself, which needs no await.
 """
 
 import asyncio
+import sys
 import time
 from collections.abc import Callable
 
@@ -41,11 +42,11 @@ class Turns:
         self._written_at = time.monotonic()
 
     def is_overdue(self) -> bool:
-        """Reports whether the caller has kept the publisher's loop from running."""
+        """Reports whether the caller should yield, having kept the loop from running."""
         since = self._held_since
         if since is None or time.monotonic() - since < PAUSE_SECONDS:
             return False
-        return self._home.is_here()
+        return self._home.is_here() and not _is_cancelling()
 
     async def give(self) -> None:
         """Lets the publisher catch up."""
@@ -78,6 +79,17 @@ class Turns:
 
     def _note_turn(self) -> None:
         self._held_since = None
+
+
+def _is_cancelling() -> bool:
+    """Reports whether the caller's task was cancelled, as by Ctrl-C in a blocking step.
+
+    A yield could then raise, and lose the event with which the caller cleans up.
+    """
+    if sys.version_info >= (3, 11):
+        task = asyncio.current_task()
+        return task is not None and task.cancelling() > 0
+    return False  # Ctrl-C raises in the step itself
 
 
 async def _let_tasks_run() -> None:

@@ -71,6 +71,47 @@ class Processes(unittest.TestCase):
         self.assertCountEqual(found, sessions)
         return done.stdout
 
+    def test_a_forked_worker_writes_a_burst_before_it_ends(self) -> None:  # R2755
+        program = """
+def work():
+    client = blocking.connect(agent=agent)
+    session = client.session(agent + "a")
+    session.emit("session.started")
+    client.flush()
+    sys.modules["sluice_client._loop"].EARLY_WRITES = 0
+    client._loop._schedule_take = lambda: None  # as if the process ended next
+    session.emit("progress.status")
+    print(len(client._loop._handed))
+
+in_child(work)
+"""
+        self.assertEqual(self.run_program(program, "a", "a"), "0\n")
+
+    def test_an_event_after_ctrl_c_in_a_blocking_step_is_sent(self) -> None:  # R2755
+        program = """
+import signal, time
+
+async def main():
+    async with connect(agent=agent) as client:
+        session = client.session(agent + "a")
+        await session.emit("session.started")
+        await client.flush()
+        try:
+            await session.emit("tool.requested")
+            time.sleep(0.06)
+            signal.raise_signal(signal.SIGINT)
+        finally:
+            await session.emit("session.ended")
+        await asyncio.sleep(0)
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+try:
+    asyncio.run(main())
+except KeyboardInterrupt:
+    print("interrupted")
+"""
+        self.assertEqual(self.run_program(program, "a", "a", "a"), "interrupted\n")
+
     def test_a_later_loop_goes_on_publishing(self) -> None:
         program = """
 client = connect(agent=agent, on_problem=lambda _: None)
