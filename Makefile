@@ -328,6 +328,8 @@ test-slow: ## run what CI has no time for; do this before a release (over two ho
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
 	$(MAKE) test-suites
 	SLUICE_SLOW=1 $(MAKE) test-cluster TIMEOUT=20m
+	$(MAKE) test-acme
+	$(MAKE) test-secrets
 	$(MAKE) cross
 	$(MAKE) test-portable
 	$(MAKE) test-arm
