@@ -167,6 +167,7 @@ func (r *rig) start(t *testing.T) {
 	r.t = t
 	r.file = &countingFile{Log: log, afterAllUsage: r.afterAllUsage}
 	r.hub = newHub()
+	r.hub.Memory = r.plan
 	r.hub.Summaries.FitMemory(r.plan)
 	r.node = store.New(r.hub, "boot", store.Hooks{OnBoot: func(string) {}}) // it has no peers to end
 	r.node.Attach(nil)

@@ -126,26 +126,28 @@ func TestTotalsBeyondTheLimitGetAWarning(t *testing.T) {
 
 // Covers R3021 and R3022.
 func TestSavesDoNotRestWhileOwnersExceedTheMemoryLimit(t *testing.T) {
-	withFile(t, historystore.Config{MaxBytes: 64 << 20}, func(t *testing.T, r *rig) {
+	plan := memory.Plan{Limit: 1 << 30, Buffers: 1 << 20, Budget: 4 << 10}
+	withFileAndPlan(t, historystore.Config{MaxBytes: 64 << 20}, plan, func(t *testing.T, r *rig) {
+		state := derived.New(r.hub)
+		r.hub.FitMemory(true)
+		if !state.MayRest() {
+			t.Error("no rest within the memory limit")
+		}
+
+		r.file.failsSaves.Store(true)
 		for i := range 20 {
 			name := fmt.Sprint("s", i)
 			text := aeptest.OfSession(name, aeptest.Typed(1, "session.started", `,"sluiceowner":"ann"`))
 			r.submit(history.Record{Fleet: "blue", Session: name, Stamp: history.StampedHolder, Text: []byte(text)})
 		}
-		state := derived.New(r.hub)
-		if !state.MayRest() {
-			t.Error("no rest without a memory limit")
-		}
-
-		r.hub.Memory = memory.Plan{Limit: 1 << 30, Buffers: 1 << 20, Budget: 4 << 10}
-		r.hub.Summaries.FitMemory(r.hub.Memory)
-		r.hub.FitMemory(false)
+		r.hub.FitMemory(true)
 		if state.MayRest() {
 			t.Error("a rest, although only a save can free the owners")
 		}
 
+		r.file.failsSaves.Store(false)
 		time.Sleep(11 * time.Minute) // a quiet relay has saved by then
-		r.hub.FitMemory(false)
+		r.hub.FitMemory(true)
 		if !state.MayRest() {
 			t.Error("no rest after the owners have left memory")
 		}
