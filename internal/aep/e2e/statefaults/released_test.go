@@ -28,15 +28,14 @@ var releases = []struct {
 // fromRecentReleases runs a test with the previous release's program. The slow tests repeat it
 // with those back to 1.3.0.
 func fromRecentReleases(t *testing.T, test func(t *testing.T, older string)) {
-	t.Run("1.5.0", func(t *testing.T) { test(t, released.Program(t, released.V150)) })
-	t.Run("1.4.0", func(t *testing.T) {
-		slow.Only(t)
-		test(t, released.Program(t, released.V140))
-	})
-	t.Run("1.3.0", func(t *testing.T) {
-		slow.Only(t)
-		test(t, released.Program(t, released.V130))
-	})
+	for i, commit := range []string{released.V150, released.V140, released.V130} {
+		t.Run(commit[:7], func(t *testing.T) {
+			if i > 0 {
+				slow.Only(t)
+			}
+			test(t, released.Program(t, commit))
+		})
+	}
 }
 
 // Covers R810 and R830.
