@@ -24,6 +24,7 @@ _T = TypeVar("_T")
 _MAX_HANDED_BYTES = 256 << 10
 
 _IMPORTING_PROCESS = os.getpid()
+_PF_FORKNOEXEC = 0x40  # the process was forked, and has not called exec since
 
 # These versions start no thread once the main one has ended, as in atexit.
 _NEEDS_THREAD_EARLY = (3, 12) <= sys.version_info < (3, 12, 3)
@@ -205,7 +206,19 @@ def _is_worker() -> bool:
 
     Those usually end without atexit, so nothing would send what was handed over.
     """
-    return os.getpid() != _IMPORTING_PROCESS or parent_process() is not None
+    if os.getpid() != _IMPORTING_PROCESS or parent_process() is not None:
+        return True
+    return bool(_linux_process_flags() & _PF_FORKNOEXEC)  # a fork before the import
+
+
+def _linux_process_flags() -> int:
+    """Returns the field "flags" of proc_pid_stat(5), or 0 on other systems."""
+    try:
+        with open("/proc/self/stat", "rb") as stat:
+            after_name = stat.read().rpartition(b")")[2]
+        return int(after_name.split()[6])
+    except (OSError, IndexError, ValueError):
+        return 0
 
 
 _early_loops: weakref.WeakSet[Loop] = weakref.WeakSet()

@@ -42,6 +42,21 @@ def at_exit(work):
     atexit.register(setattr, threading.Thread, "start", refuse)
 """
 
+# burst is code that prints how many events would be lost if its process ended at once.
+BURST = """
+burst = '''
+from sluice_client import _loop, blocking
+with blocking.connect(agent=agent) as client:
+    session = client.session(agent + "a")
+    session.emit("session.started")
+    client.flush()
+    _loop.EARLY_WRITES = 0
+    client._loop._schedule_take = lambda: None
+    session.emit("progress.status")
+    print(len(client._loop._handed))
+'''
+"""
+
 
 def setUpModule() -> None:
     # The default address may be a relay that somebody is using.
@@ -71,21 +86,32 @@ class Processes(unittest.TestCase):
         self.assertCountEqual(found, sessions)
         return done.stdout
 
-    def test_a_forked_worker_writes_a_burst_before_it_ends(self) -> None:  # R2755
-        program = """
-def work():
-    client = blocking.connect(agent=agent)
-    session = client.session(agent + "a")
-    session.emit("session.started")
-    client.flush()
-    sys.modules["sluice_client._loop"].EARLY_WRITES = 0
-    client._loop._schedule_take = lambda: None  # as if the process ended next
-    session.emit("progress.status")
-    print(len(client._loop._handed))
+    def test_only_a_main_process_hands_a_burst_over(self) -> None:  # R2755
+        self.assertEqual(self.run_program(BURST + "exec(burst)", "a", "a"), "1\n")
 
-in_child(work)
-"""
+    def test_a_forked_worker_writes_a_burst_before_it_ends(self) -> None:  # R2755
+        program = BURST + "in_child(lambda: exec(burst))"
         self.assertEqual(self.run_program(program, "a", "a"), "0\n")
+
+    @unittest.skipUnless(sys.platform == "linux", "only Linux tells of an earlier fork")
+    def test_a_worker_that_imports_after_the_fork_does_so_too(self) -> None:  # R2755
+        program = """
+for name in list(sys.modules):
+    if name.startswith("sluice_client"):
+        del sys.modules[name]
+in_child(lambda: exec(burst))
+"""
+        self.assertEqual(self.run_program(BURST + program, "a", "a"), "0\n")
+
+    def test_a_spawned_worker_does_so_too(self) -> None:  # R2755
+        program = """
+import multiprocessing
+spawn = multiprocessing.get_context("spawn")
+worker = spawn.Process(target=exec, args=(burst, {"agent": agent}))
+worker.start()
+worker.join()
+"""
+        self.assertEqual(self.run_program(BURST + program, "a", "a"), "0\n")
 
     def test_an_event_after_ctrl_c_in_a_blocking_step_is_sent(self) -> None:  # R2755
         program = """
