@@ -284,18 +284,21 @@ func TestAskPushesNoConnectedAgentOut(t *testing.T) {
 	cfg := ask.Config{Relay: relay, Names: adapter.DefaultSettings(), Redactor: redact.New(redact.Options{}), Notice: func(string) {}}
 	q := hooks.Query{Label: strings.Repeat("x", 200), Timeout: time.Nanosecond}
 	const callers = 8
-	var calls sync.WaitGroup
-	for range callers {
-		calls.Go(func() {
-			for range slow.Size(600, 10_000) / callers { // both exceed the 500 buffers
+	for range slow.Size(600, 10_000) / callers { // both exceed the 500 buffers
+		var calls sync.WaitGroup
+		for range callers {
+			calls.Go(func() {
 				if _, err := ask.Run(context.Background(), q, cfg); !errors.Is(err, ask.ErrTimeout) {
 					t.Error(err)
-					return
 				}
-			}
-		})
+			})
+		}
+		calls.Wait()
+		if t.Failed() {
+			return
+		}
+		agent.Barrier() // the relay closes a silent socket (R331)
 	}
-	calls.Wait()
 
 	reader := &fixture.Relay{Addr: w.relay.Addr, Token: w.ada.Token}
 	for target, want := range map[string]string{"/stream?live=0&from=all": `"id":"early"`, "/sessions": `"session":"agent"`} {
@@ -305,7 +308,9 @@ func TestAskPushesNoConnectedAgentOut(t *testing.T) {
 	}
 	watch := reader.Socket(t, `{"type":"hello","versions":["0.1"],"role":"consumer"}`)
 	watch.Say(`{"type":"watch"}`)
-	for found := false; !found; { // Text fails the test if the row never comes
-		found = strings.Contains(watch.Text(), `"type":"row","session":"agent"`)
+	for text := watch.Text(); !strings.Contains(text, `"type":"row","session":"agent"`); text = watch.Text() {
+		if fixture.IsFrame(text, "snapshot.end") {
+			t.Fatal("a watch lacks the agent's session")
+		}
 	}
 }
