@@ -24,7 +24,7 @@ func (s *Store) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key, stam
 		return false
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
-	s.hub.Insert(f, e, key, s.storedAt(e), stamp)
+	s.hub.Insert(f, e, key, s.storedAt(f, e), stamp)
 	return true
 }
 
@@ -139,13 +139,14 @@ func (s *Store) resumeWaiting(w *Worker) {
 
 // storedAt returns when an entry was stored, in Unix milliseconds. Without a history it uses a
 // clock that is updated once a second, so the result may be a second early. Reading the real
-// clock for each event would slow ingest.
-func (s *Store) storedAt(e *stream.Entry) int64 {
+// clock for each event would slow ingest. The result is never before the fleet's first event,
+// or a new owner's data could seem to predate the erasure of its name (R3921).
+func (s *Store) storedAt(f *hub.Fleet, e *stream.Entry) int64 {
 	if millis := entry.PlaceAfter(e).Time; millis != 0 {
 		return millis
 	}
 	if millis := s.times.now.Load(); millis != 0 {
-		return millis
+		return max(millis, f.FirstStored())
 	}
 	return time.Now().UnixMilli()
 }
