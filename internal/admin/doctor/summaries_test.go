@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -27,7 +26,10 @@ func TestSummariesThatDoNotFitAreNamed(t *testing.T) {
 	const sessions, batch = 15000, 500
 	var sent uint64
 	d := newDoctor(t, c)
-	poll.Until(t, "summaries to be reloaded", func() bool {
+	for d.metrics["sluice_summaries_reloaded_total"] <= sessions || d.metrics["sluice_summaries_recent_reload_ratio"] <= 0.5 {
+		if sent > 100*sessions {
+			t.Fatalf("too few summaries were reloaded after %d events", sent)
+		}
 		var body strings.Builder
 		for range batch {
 			body.WriteString(relaytest.Event{Session: fmt.Sprint("s", sent%sessions), Seq: sent / sessions}.JSON() + "\n")
@@ -42,8 +44,7 @@ func TestSummariesThatDoNotFitAreNamed(t *testing.T) {
 			t.Fatalf("%+v, %v", a, err)
 		}
 		d.loadMetrics(t.Context(), o.Admin)
-		return d.metrics["sluice_summaries_reloaded_total"] > sessions && d.metrics["sluice_summaries_recent_reload_ratio"] > 0.5
-	})
+	}
 	want(t, examineClient(t, c, o), "summaries", Warn, "raise SLUICE_HISTORY")
 }
 
