@@ -323,7 +323,7 @@ race-short: $(NATS) ## run most packages' short tests with the race detector (bu
 	@$(WITH_NATS) CGO_ENABLED=1 $(GO) test $(RACE) -short -timeout $(TIMEOUT) $(call except,$(NO_RACE))
 
 .PHONY: test-slow
-test-slow: ## run what CI has no time for; do this before a release (over two hours on two cores)
+test-slow: ## run what CI has no time for; do this before a release (several hours on two cores)
 	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m OVERLAP=
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
 	$(MAKE) test-suites
@@ -419,13 +419,16 @@ arch: ## import rules, doc.go files, paths named in documents, a test for each p
 rules: ## list where code and tests cite each protocol rule; fail if one has no test
 	@$(GO) test -v -run '^TestEveryRuleHasATest$$' ./internal/test/arch
 
+# Listing a package's targets links its tests, so the others are left out.
+FUZZED = $(sort $(dir $(shell grep -ls '^func Fuzz' $(addsuffix /*_test.go,$(PACKAGES)))))
+
 # "go test -list" prints the names of a package's targets before its "ok". The
 # toolchain now and then reports the end of FUZZTIME itself as a failure
 # ("context deadline exceeded", no input named), more often on a busy machine:
 # such a target is run again, up to four times.
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZTIME
-	@list=$$($(GO) test -list '^Fuzz' $(PKG)) || { echo "$$list"; exit 1; }; \
+	@list=$$($(GO) test -list '^Fuzz' $(if $(filter file,$(origin PKG)),$(FUZZED),$(PKG))) || { echo "$$list"; exit 1; }; \
 	out=$$(mktemp) && trap 'rm -f "$$out"' EXIT; \
 	run() { \
 		echo "== $$1 $$2"; \
