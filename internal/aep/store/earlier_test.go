@@ -25,3 +25,16 @@ func TestAnEventJustAfterAnErasureIsNotEarlierData(t *testing.T) {
 		}
 	})
 }
+
+func TestEventsFollowAClockThatWasSetBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := aeptest.NewRightsRig(t)
+		r.Hub.StoredFleet("blue").NoteStored(time.Now().Add(time.Hour).UnixMilli())
+		r.Store.Tick()
+		r.StartPost("blue", aeptest.StartOf("a", "s")).WantSoon(" 202 ")
+
+		if place, _ := r.Store.FindFleet("blue", time.Now()); place == "" {
+			t.Error("the summary has a time in the future")
+		}
+	})
+}

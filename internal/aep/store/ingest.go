@@ -139,14 +139,14 @@ func (s *Store) resumeWaiting(w *Worker) {
 
 // storedAt returns when an entry was stored, in Unix milliseconds. Without a history it uses a
 // clock that is updated once a second, so the result may be a second early. Reading the real
-// clock for each event would slow ingest. The result is never before the fleet's first event,
-// or a new owner's data could seem to predate the erasure of its name (R3921).
+// clock for each event would slow ingest. It is read only in the fleet's first second,
+// when a new owner's data would otherwise seem to predate the erasure of its name (R3921).
 func (s *Store) storedAt(f *hub.Fleet, e *stream.Entry) int64 {
 	if millis := entry.PlaceAfter(e).Time; millis != 0 {
 		return millis
 	}
-	if millis := s.times.now.Load(); millis != 0 {
-		return max(millis, f.FirstStored())
+	if millis := s.times.now.Load(); millis != 0 && millis >= f.FirstStored() {
+		return millis
 	}
 	return time.Now().UnixMilli()
 }
