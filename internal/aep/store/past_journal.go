@@ -61,7 +61,8 @@ func (js journalStore) locate(g *auth.Grant, at history.Cursor, checked bool) st
 	if (at.Kind != history.AtRecord && at.Kind != history.AtStart) || at.Before(w.floor) {
 		return 0
 	}
-	checked = checked || at == js.Head()
+	head := js.Head()
+	checked = checked || at == head
 	lowest, overtaken := max(log.Oldest(), w.from), false
 	// A binary search visits the entries on both sides of its result. So it sees an entry of
 	// the cursor's batch, whose id validates the cursor.
@@ -74,12 +75,15 @@ func (js journalStore) locate(g *auth.Grant, at history.Cursor, checked bool) st
 		after := js.CursorOf(e)
 		sameBatch := at.Kind == after.Kind && at.Batch == after.Batch
 		sameCheck := at.Check == after.Check && at.Check != 0
-		checked = checked || (sameBatch && sameCheck)
+		// Another node's cursor may be ahead, within the batch that this node is applying. The
+		// end of the log would then repeat the events in between.
+		isReached := !head.Before(at) || !after.Before(at)
+		checked = checked || (sameBatch && sameCheck && isReached)
 		return at.Before(after)
 	})
 	if i == 0 && lowest > w.from {
 		// The cursor's batch has expired, so only the history's id can validate it.
-		checked = at.Log == js.Head().Log && js.s.aged.Load().hasNothingFor(g, at, w, lowest)
+		checked = at.Log == head.Log && js.s.aged.Load().hasNothingFor(g, at, w, lowest)
 	}
 	if overtaken || !checked {
 		return 0
