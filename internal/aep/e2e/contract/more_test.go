@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // TestWhichTypesAreCommands: which types are commands, seen by what a POST of each
@@ -221,7 +222,7 @@ const refusalTime = time.Minute
 // length, not with its square: 4 MiB of the worst in far less than refusalTime.
 // Covers R472.
 func TestRefusalCost(t *testing.T) {
-	if testing.Short() {
+	if testing.Short() || slow.Race {
 		t.Skip("moves many megabytes")
 	}
 	t.Parallel()
