@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -43,7 +44,7 @@ type operator struct {
 	revision           int
 
 	staying, leaving []*customer
-	archive          *relaytest.Stream
+	archived         func() (map[string][]string, error) // waits for readArchive
 }
 
 func runLifeCycle(t *testing.T, fleets, nodes int, settings ...string) {
@@ -154,7 +155,9 @@ func (o *operator) startArchive() {
 	o.tables += fmt.Sprintf("[[grant]]\nname = 'archive'\nfleet = '*'\nmay = ['observe']\ntoken = %q\n", archiveToken)
 	o.apply()
 	archive := o.client(0, archiveToken)
-	o.archive = archive.follow("cursor=start&show_fleet=1")
+	stream := archive.follow("cursor=start&show_fleet=1")
+	o.archived = sync.OnceValues(func() (map[string][]string, error) { return readArchive(stream) })
+	go o.archived() // the relay drops a stream that nobody reads (R424)
 	archive.publish("from-archive", http.StatusForbidden)
 	archive.want(http.StatusForbidden, http.MethodDelete, "/fleets?fleet=acme", "")
 }
@@ -248,19 +251,28 @@ func (o *operator) checkUse() {
 	}
 }
 
-// checkArchive checks that one stream had all events of those who stay, in order and without a gap.
-func (o *operator) checkArchive() {
-	o.client(0, operatorToken).publish("last", http.StatusAccepted)
+// readArchive returns each fleet's event IDs, up to the first event of the fleet default.
+func readArchive(stream *relaytest.Stream) (map[string][]string, error) {
 	archived := map[string][]string{}
 	for len(archived["default"]) == 0 {
-		block, err := nextEvent(o.archive)
-		fixture.NoError(o.t, err)
+		block, err := nextEvent(stream)
+		if err != nil {
+			return nil, err
+		}
 		var event struct{ ID, SluiceFleet string }
 		if json.Unmarshal([]byte(block.Data), &event) != nil || event.SluiceFleet == "" {
-			o.t.Fatalf("the archive got %q", block.Raw)
+			return nil, fmt.Errorf("the archive got %q", block.Raw)
 		}
 		archived[event.SluiceFleet] = append(archived[event.SluiceFleet], event.ID)
 	}
+	return archived, nil
+}
+
+// checkArchive checks that one stream had all events of those who stay, in order and without a gap.
+func (o *operator) checkArchive() {
+	o.client(0, operatorToken).publish("last", http.StatusAccepted)
+	archived, err := o.archived()
+	fixture.NoError(o.t, err)
 	for _, c := range o.staying {
 		var want []string
 		for n := range c.sent {
