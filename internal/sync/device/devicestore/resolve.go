@@ -17,6 +17,11 @@ const (
 	// isAwaited: this device pushed it and waits for the relay to return it.
 	isAwaited = `(EXISTS (SELECT 1 FROM owed WHERE relay = damaged.relay AND hlc = damaged.event) OR EXISTS (
 		SELECT 1 FROM damaged w WHERE w.event = damaged.event AND +w.relay = damaged.relay AND w.reason = 'withheld'))`
+	// isGone: its page no longer has it.
+	isGone = "(outcome = 'absent' OR " + isLost + ")"
+	// isResolvable: a row can make up for it. An awaited event keeps its page,
+	// because pushing it again does not move it past the cursor.
+	isResolvable = "(" + isGone + " OR outcome = 'damaged' AND NOT " + isAwaited + ")"
 )
 
 // claim is what a damaged envelope says about itself.
@@ -55,8 +60,7 @@ func (s *Store) ResolveDamaged(stream func(Key) string) error {
 	}
 	return s.write(func(t *tx) error {
 		for _, c := range met {
-			err := t.Exec("DELETE FROM damaged WHERE accepted = 0 AND key = ? AND +relay = ? AND (outcome != '' OR "+isLost+")",
-				c.key, c.relay)
+			err := t.Exec("DELETE FROM damaged WHERE accepted = 0 AND key = ? AND +relay = ? AND "+isResolvable, c.key, c.relay)
 			if err != nil {
 				return err
 			}
@@ -70,8 +74,8 @@ func (s *Store) ResolveDamaged(stream func(Key) string) error {
 // can still be requested is considered only after one retry.
 func metClaims(c *sqldb.Conn, stream func(Key) string) (met []claim, err error) {
 	claims := map[string][]claim{}
-	err = c.Rows("SELECT stream, key, event, relay, change, first_at, "+isSeen+", outcome = 'absent' OR "+isLost+` AS gone
-		FROM damaged WHERE accepted = 0 AND stream != '' AND (gone OR outcome = 'damaged' AND NOT `+isAwaited+")",
+	err = c.Rows("SELECT stream, key, event, relay, change, first_at, "+isSeen+", "+isGone+
+		" FROM damaged WHERE accepted = 0 AND stream != '' AND "+isResolvable,
 		nil, func(r *sql.Rows) error {
 			var name string
 			var v claim
