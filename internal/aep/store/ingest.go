@@ -139,8 +139,8 @@ func (s *Store) resumeWaiting(w *Worker) {
 
 // storedAt returns when an entry was stored, in Unix milliseconds. Without a history it uses a
 // clock that is updated once a second, so the result may be a second early. Reading the real
-// clock for each event would slow ingest. It is read only in the fleet's first second,
-// when a new owner's data would otherwise seem to predate the erasure of its name (R3921).
+// clock for each event would slow ingest. It is read until a tick passes the fleet's first event,
+// because a new owner's data would otherwise seem to predate the erasure of its name (R3921).
 func (s *Store) storedAt(f *hub.Fleet, e *stream.Entry) int64 {
 	if millis := entry.PlaceAfter(e).Time; millis != 0 {
 		return millis
