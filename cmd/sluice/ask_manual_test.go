@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -41,7 +42,11 @@ func (w *askWorld) startIn(dir string, variables []string, name string, args ...
 	cmd := exec.CommandContext(cmdtest.Context(w.t), name, args...)
 	cmd.Dir, cmd.WaitDelay = dir, time.Second
 	cmd.Env = append(variables, cmdtest.AsProgram, "HOME="+w.t.TempDir(), "PATH="+bin+":"+os.Getenv("PATH"))
-	return w.start(cmd)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	started := w.start(cmd)
+	// A child that is left over may write to dir while it is removed.
+	w.t.Cleanup(func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
+	return started
 }
 
 // R2254, R2255
