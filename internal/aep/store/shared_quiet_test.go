@@ -42,7 +42,11 @@ type player struct {
 	sent   int64
 }
 
-func newPlayer(r *aeptest.Rig) *player { return &player{Rig: r, socket: r.JoinAs("blue")} }
+func newPlayer(r *aeptest.Rig) *player {
+	p := &player{Rig: r, socket: r.JoinAs("blue")}
+	p.Elapse(0) // a writer that is only starting would take a part of the first burst
+	return p
+}
 
 // play publishes for d. It returns the number of commits, and of bursts that had to wait for one.
 func (p *player) play(arrivals traffic, d time.Duration) (commits, waits int64) {
