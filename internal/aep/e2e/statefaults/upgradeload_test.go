@@ -312,6 +312,9 @@ func (l *load) visit(ctx context.Context, s *subscriber, n *node) error {
 		if err != nil {
 			return err
 		}
+		if events == 0 && n.program != current && s.hasSeen(b) {
+			return nil // before 1.6.0, a node that is slightly behind may start too early
+		}
 		if b.HasID {
 			s.cursor = b.ID
 		}
@@ -325,6 +328,12 @@ func (l *load) visit(ctx context.Context, s *subscriber, n *node) error {
 		events++
 	}
 	return nil
+}
+
+// hasSeen reports whether a block repeats an event. Only the subscriber's goroutine may call it.
+func (s *subscriber) hasSeen(b relaytest.Block) bool {
+	e, err := relaytest.ParseEnvelope(b.Data)
+	return err == nil && e.Session != "" && e.SeqNumber() < s.next[e.Session]
 }
 
 // receive accepts only the next event of a session.
