@@ -91,8 +91,9 @@ export async function stopSparesTheNextRun() {
 	const stop = page.locator("#stop");
 	/** Starts the next run, and lets the page's time pass until it shows that. @param {string} ended @param {string} run */
 	const next = async (ended, run) => {
-		session.emit("run.cancelled", undefined, { run: ended });
+		// In the other order, the page may dim Stop between the two, before it knows the next run.
 		session.emit("run.started", undefined, { run });
+		session.emit("run.cancelled", undefined, { run: ended });
 		await until(async () => {
 			await page.clock.runFor(20);
 			return (await stop.getAttribute("aria-disabled")) === "true";
