@@ -61,8 +61,11 @@ func (js journalStore) locate(g *auth.Grant, at history.Cursor, checked bool) st
 	if (at.Kind != history.AtRecord && at.Kind != history.AtStart) || at.Before(w.floor) {
 		return 0
 	}
-	head := js.Head()
-	checked = checked || at == head
+	var head history.Cursor
+	if !checked { // Head takes the journal's lock
+		head = js.Head()
+		checked = at == head
+	}
 	lowest, overtaken := max(log.Oldest(), w.from), false
 	// A binary search visits the entries on both sides of its result. So it sees an entry of
 	// the cursor's batch, whose id validates the cursor.
@@ -83,7 +86,7 @@ func (js journalStore) locate(g *auth.Grant, at history.Cursor, checked bool) st
 	})
 	if i == 0 && lowest > w.from {
 		// The cursor's batch has expired, so only the history's id can validate it.
-		checked = at.Log == head.Log && js.s.aged.Load().hasNothingFor(g, at, w, lowest)
+		checked = at.Log == js.Head().Log && js.s.aged.Load().hasNothingFor(g, at, w, lowest)
 	}
 	if overtaken || !checked {
 		return 0
