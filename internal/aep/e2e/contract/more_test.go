@@ -223,7 +223,7 @@ const refusalTime = time.Minute
 // Covers R472.
 func TestRefusalCost(t *testing.T) {
 	if testing.Short() || slow.Race {
-		t.Skip("moves many megabytes")
+		t.Skip("moves too many megabytes for -short or the race detector")
 	}
 	t.Parallel()
 	f := fixture.Start(t, nil)
