@@ -79,7 +79,7 @@ class Loop:
         with self._lock:
             require(not self.is_stopped, "the client is closed")
             if not self._started.done():
-                self._is_in_worker = _is_worker()
+                self._is_in_worker = _may_be_worker()
                 self._start_thread()
                 self._wake.set()
             loop = self._started.result()
@@ -201,24 +201,20 @@ class Loop:
             self._thread.join(1)  # a name lookup cannot be interrupted
 
 
-def _is_worker() -> bool:
-    """Reports whether this is a child of fork or of multiprocessing.
+def _may_be_worker() -> bool:
+    """Reports whether this may be a child of fork or of multiprocessing.
 
     Those usually end without atexit, so nothing would send what was handed over.
     """
     if os.getpid() != _IMPORTING_PROCESS or parent_process() is not None:
         return True
-    return bool(_linux_process_flags() & _PF_FORKNOEXEC)  # a fork before the import
-
-
-def _linux_process_flags() -> int:
-    """Returns the field "flags" of proc_pid_stat(5), or 0 on other systems."""
+    # Only Linux tells of a fork before the import: see "flags" in proc_pid_stat(5).
     try:
         with open("/proc/self/stat", "rb") as stat:
             after_name = stat.read().rpartition(b")")[2]
-        return int(after_name.split()[6])
+        return bool(int(after_name.split()[6]) & _PF_FORKNOEXEC)
     except (OSError, IndexError, ValueError):
-        return 0
+        return hasattr(os, "fork")
 
 
 _early_loops: weakref.WeakSet[Loop] = weakref.WeakSet()

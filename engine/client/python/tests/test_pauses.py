@@ -180,6 +180,7 @@ class Connected(unittest.IsolatedAsyncioTestCase):
             write.assert_not_called()
 
 
+@patch("sluice_client._loop._may_be_worker", lambda: False)
 class Blocking(unittest.TestCase):
     def test_events_after_a_pause_leave_before_emit_returns(self) -> None:  # R2755
         with blocking.connect() as client:

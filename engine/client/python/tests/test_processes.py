@@ -86,6 +86,7 @@ class Processes(unittest.TestCase):
         self.assertCountEqual(found, sessions)
         return done.stdout
 
+    @unittest.skipUnless(sys.platform == "linux", "only Linux tells of an earlier fork")
     def test_only_a_main_process_hands_a_burst_over(self) -> None:  # R2755
         self.assertEqual(self.run_program(BURST + "exec(burst)", "a", "a"), "1\n")
 
@@ -93,13 +94,19 @@ class Processes(unittest.TestCase):
         program = BURST + "in_child(lambda: exec(burst))"
         self.assertEqual(self.run_program(program, "a", "a"), "0\n")
 
-    @unittest.skipUnless(sys.platform == "linux", "only Linux tells of an earlier fork")
     def test_a_worker_that_imports_after_the_fork_does_so_too(self) -> None:  # R2755
         program = """
 for name in list(sys.modules):
     if name.startswith("sluice_client"):
         del sys.modules[name]
 in_child(lambda: exec(burst))
+"""
+        self.assertEqual(self.run_program(BURST + program, "a", "a"), "0\n")
+
+    def test_any_process_does_so_without_procfs(self) -> None:  # R2755
+        program = """
+sys.modules["sluice_client._loop"].open = lambda path, mode: open("/no" + path, mode)
+exec(burst)
 """
         self.assertEqual(self.run_program(BURST + program, "a", "a"), "0\n")
 
