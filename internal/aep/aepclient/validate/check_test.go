@@ -234,6 +234,7 @@ func FuzzCheck(f *testing.F) {
 	f.Add([]byte(event("x", "1", 0, 0) + "\n{}\n"))
 	f.Add([]byte("{\n\"aep\":\"0.1\"\n}"))
 	f.Add([]byte("[\n{}\n]\nx"))
+	f.Add([]byte("{\n]{"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		for _, limit := range []int{1, 20, 1 << 20} {
 			last := int64(0)
@@ -252,7 +253,7 @@ func FuzzCheck(f *testing.F) {
 					lines++
 				}
 			}
-			if n := c.Counts(); bytes.ContainsAny(text, "[}\x1f\ufeff") {
+			if n := c.Counts(); bytes.ContainsAny(text, "[]}\x1f\ufeff") {
 				continue // records and lines may differ
 			} else if n.Events+n.Bad > lines || lines > 0 && limit == 1<<20 && n.Events+n.Bad == 0 {
 				t.Errorf("limit %d: %+v for %d lines", limit, n, lines)
