@@ -56,6 +56,7 @@ export async function debugEventsAreHidden() {
 	const names = () => page.locator("#entries .what").allTextContents();
 	const conversation = ["Session started", "Run started", "Prompt", "Status", "Cache warmed"];
 	await page.getByRole("switch", { name: "Show 451 debug events" }).waitFor();
+	await awaitText(page, "Session started");
 	assert.deepEqual(await names(), conversation);
 	await checkAccessible(page);
 	session.emit(chunk, { type: "finish" }, debug);
@@ -87,6 +88,7 @@ export async function debugEventsAreReadWithinBounds() {
 export async function stopSparesTheNextRun() {
 	const agent = await connect();
 	const session = agent.start("s1");
+	await agent.flush();
 	const page = await openBoard("token=secret-blue&session=s1", { hasOwnClock: true });
 	const stop = page.locator("#stop");
 	/** Starts the next run, and lets the page's time pass until it shows that. @param {string} ended @param {string} run */
@@ -108,7 +110,7 @@ export async function stopSparesTheNextRun() {
 	};
 	await awaitText(page, "Run started");
 	await stopClock(page);
-	await page.clock.runFor(20);
+	await until(() => page.clock.runFor(20).then(() => stop.isEnabled())); // the jump may cause a reconnect
 
 	// A double click, however slow.
 	await stop.hover();
@@ -116,6 +118,7 @@ export async function stopSparesTheNextRun() {
 	await page.mouse.up();
 	await next("r1", "r2");
 	await page.clock.runFor(700);
+	await stop.hover(); // new entries have moved the button
 	await page.mouse.down({ clickCount: 2 });
 	await page.mouse.up({ clickCount: 2 });
 	await wantStopped(["r1"]);
@@ -124,9 +127,11 @@ export async function stopSparesTheNextRun() {
 	await next("r2", "r3");
 	await stop.click({ force: true });
 	await page.clock.runFor(700);
+	await stop.hover();
 	await page.mouse.down();
 	await next("r3", "r4");
 	await page.clock.runFor(700);
+	await stop.hover();
 	await page.mouse.up();
 	await wantStopped([]);
 

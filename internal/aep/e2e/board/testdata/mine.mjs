@@ -46,7 +46,7 @@ export async function mineComeFirst() {
 	const profile = await profileWithRows((frame) => (frame.session === "a-old" ? { ...frame, since: new Date(Date.now() - hour) } : frame));
 	const page = await openTab("token=secret-alice", profile);
 	await awaitText(page.locator("#account"), "alice");
-	await entry(page, "a-old").waitFor();
+	for (const name of ["a-old", "b-new"]) await entry(page, name).waitFor();
 	assert.deepEqual((await order(page, "session")).slice(0, 4), ["c-asks", "b-new", "a-old", "bob0"]);
 	assert.deepEqual(await order(page, "run"), ["a-old", "b-new"]);
 	assert(await topOf(entry(page, "a-old")) < 1600, "her failed run is not within two screens");
