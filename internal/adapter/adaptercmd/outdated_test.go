@@ -2,6 +2,7 @@ package adaptercmd
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -42,7 +43,9 @@ func TestOnlyInstallReplacesAnotherBuild(t *testing.T) {
 	f := func(build, want, flags string) {
 		t.Helper()
 		old = s.running()
-		s.Save(stateDir+"/running.json", fmt.Sprintf(`{"pid":%d,"address":%q,"key":%q%s}`, old.PID, old.Address, old.Key, build))
+		// Save would take a process id such as 8781 for a port, and replace it.
+		record := fmt.Appendf(nil, `{"pid":%d,"address":%q,"key":%q%s}`, old.PID, old.Address, old.Key, build)
+		fixture.NoError(t, os.WriteFile(filepath.Join(s.Dir, stateDir, "running.json"), record, 0o600))
 		s.notify("PostCompact")
 		s.wantOutput("sluice adapter status", "the running adapter is "+want, `run "sluice adapter install codex" again`)
 		s.wantOutput("AEP_TOKEN= sluice adapter install codex --dry-run", "would be replaced")
@@ -142,7 +145,8 @@ func TestStatusAdvisesInstallAfterANewLogin(t *testing.T) {
 	if status := s.awaitStatus("codex        connected"); strings.Contains(status, "your login") {
 		t.Errorf("a login that is revoked is advised: %s", status)
 	}
-	if environ := s.RunScript(fmt.Sprintf("cat /proc/%d/environ 2>/dev/null || true", s.running().PID)); auth.HasInvitation(environ) {
+	environ, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", s.running().PID)) // only Linux has it
+	if auth.HasInvitation(string(environ)) {
 		t.Error("the adapter's environment has the invitation")
 	}
 }
