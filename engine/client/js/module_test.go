@@ -106,6 +106,6 @@ func TestAWatchYieldsOnceForEachRead(t *testing.T) {
 }
 
 // Covers R2755.
-func TestNodeJoinsTheWritesOfABurst(t *testing.T) {
+func TestNodeJoinsOnlyTheWritesOfABacklog(t *testing.T) {
 	runNode(t, "testdata/joining.mjs")
 }

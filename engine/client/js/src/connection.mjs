@@ -107,7 +107,7 @@ export class Connection {
 	send(text) {
 		const { socket } = this.link;
 		if (socket.readyState > 1) return; // it is closing, and workerd would throw
-		this.link.joiner?.expect(text);
+		this.link.joiner?.expect();
 		socket.send(text);
 	}
 

@@ -1,9 +1,8 @@
-// Node writes a tick's first 16 KiB at once and joins the rest, until the tick or the process ends, or a question comes.
+// Node joins the writes of a backlog, and writes any other event before emit returns.
 
 import assert from "node:assert/strict";
 import { channel } from "node:diagnostics_channel";
 import { Writable } from "node:stream";
-import { setImmediate as turn } from "node:timers/promises";
 import { connect } from "../client.mjs";
 
 /** @type {string[][]} the types of the messages in each system call */
@@ -56,50 +55,21 @@ class NodeSocket extends EventTarget {
 Object.assign(globalThis, { WebSocket: NodeSocket });
 performance.now = () => 0; // the window only grows
 
-const exitListeners = process.listenerCount("exit");
 const client = connect({ url: "http://127.0.0.1:1", token: "t" });
 const session = client.session("s");
 const type = "x.acme.step.logged";
 const written = () => writes.flat().filter((each) => each === type).length;
 
-/** Emits events of just over 4 KiB. @param {number} count */
-function emit(count) {
-	for (let i = 0; i < count; i++) session.emit(type, { text: "x".repeat(4096) });
-}
-
-emit(200);
-await client.flush();
-assert.ok(writes.length < 70, `a backlog takes ${writes.length} writes`);
-for (const ending of ["the tick", "a question", "an outcome", "the exit"]) {
-	const withdrawal = new AbortController();
-	const ask = () => session.ask("Deploy?", { signal: withdrawal.signal }).catch(() => {});
-	if (ending === "an outcome") void ask();
-	await turn();
-	writes.length = 0;
-	emit(50);
-	assert.equal(written(), 4, ending);
-	if (ending === "the tick") await new Promise((resolve) => process.nextTick(resolve));
-	if (ending === "a question") void ask();
-	if (ending === "an outcome") withdrawal.abort();
-	if (ending === "the exit") process.listeners("exit")[exitListeners](0); // not Node's own, which set the status
-	assert.equal(written(), 50, ending);
-	assert.equal(writes.length, 5, ending);
-	withdrawal.abort();
-	await client.flush();
-}
-
 // A socket tries only so many buffers at once, and leaves the others to the event loop.
-writes.length = 0;
-for (let i = 0; i < 1500; i++) session.emit(type);
+for (let i = 0; i < 5000; i++) session.emit(type);
 await client.flush();
+assert.ok(writes.length < 100, `a backlog takes ${writes.length} writes`);
 assert.equal(Math.max(...writes.map((types) => types.length)), 256);
-assert.equal(process.listenerCount("exit"), exitListeners);
 
-// No tick follows the program's own exit listener.
-process.on("exit", () => {
-	writes.length = 0;
-	emit(50);
-	assert.equal(written(), 50);
-	console.log("passed");
-});
+writes.length = 0;
+for (let count = 1; count <= 50; count++) {
+	session.emit(type, { text: "x".repeat(4096) });
+	assert.equal(written(), count);
+}
+console.log("passed");
 process.exit();
