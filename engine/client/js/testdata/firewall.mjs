@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import net from "node:net";
+import { mock } from "node:test";
 import { connect } from "../client.mjs";
 
 // It is both the proxy and the relay.
@@ -43,6 +44,13 @@ Object.assign(globalThis, {
 	},
 });
 
+// Without a token, the proxy learns nothing to warn of.
+const warn = mock.method(console, "warn", () => {});
+Object.assign(process.env, { AEP_TOKEN: "", AEP_TOKEN_FILE: "" });
+await connect({ url: "http://relay.test" }).sessions();
+assert.equal(warn.mock.callCount(), 0);
+limits.length = 0;
+
 const client = connect({ url: "http://relay.test", token: "t", onProblem() {} });
 
 async function limitsOfACall() {
@@ -56,5 +64,6 @@ isHealthy = false; // after a failure, the direct way gets its full time again
 const [first, ...retried] = await limitsOfACall();
 assert.equal(first, 300);
 assert.deepEqual(retried.map((ms) => ms >= 2000), [true, true, true]); // the first is the failed request's last resort
+assert.equal(warn.mock.callCount(), 1);
 console.log("passed");
 process.exit();

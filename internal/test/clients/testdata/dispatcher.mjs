@@ -25,6 +25,7 @@ const dispatchers = {
 	lost: () => new undici.Agent({ keepAliveTimeout: 1000 }),
 	waiting: () => new undici.Agent({ connect: { lookup() {} } }),
 	distrustful: () => new undici.Agent({ connect: { lookup, checkServerIdentity: () => new Error("not the pinned key") } }),
+	environment: () => new undici.EnvHttpProxyAgent(),
 	proxied: () => new undici.ProxyAgent({ uri: OWN_PROXY }),
 };
 if (DISPATCHER) undici.setGlobalDispatcher(dispatchers[DISPATCHER]());
