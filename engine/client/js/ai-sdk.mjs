@@ -104,9 +104,8 @@ export class SluiceTransport {
 		const tab = this.#tab;
 		const row = await this.#lookUpWhenIdle(abortSignal);
 		if (this.#watching?.aborted) return null; // an onChange has outlived its watch
-		// The transcript may have a dead worker's call as still waiting (R4621). A tab that has no copy of that reply reads it below.
-		const isInterrupted = Boolean(row?.run) && row?.run === tab.interrupted;
-		if (isInterrupted && tab.interruptedReply) return streamOf(...tab.interruptedReply, { type: "error", errorText: interruptedText });
+		// Only the resume that follows a load repeats its reply. A worker that has lost only the relay goes on saving, so the page may later have a fuller one.
+		if (row?.run && row.run === tab.interrupted) return streamOf(...tab.interruptedReply.splice(0), { type: "error", errorText: interruptedText });
 		// The SDK forgets its error if there is nothing to resume.
 		if (row?.last_run?.outcome === "failed" && tab.errorText !== undefined) return streamOf({ type: "error", errorText: tab.errorText });
 		const postError = tab.postErrorFor(row?.run);

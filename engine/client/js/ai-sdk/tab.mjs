@@ -19,8 +19,8 @@ export class Tab {
 	posts = 0;
 	/** @type {string | undefined} an open run whose worker has fallen silent */
 	interrupted;
-	/** @type {UIMessageChunk[] | undefined} what ends the calls of that run's reply, once this tab has read or loaded it */
-	interruptedReply;
+	/** @type {UIMessageChunk[]} what ends the calls in the saved copy of that run's reply, until a resume takes it */
+	interruptedReply = [];
 	/** @type {string | undefined} the error of the last run that this tab has seen end */
 	errorText;
 	/** @type {Set<() => void>} */
@@ -90,10 +90,9 @@ export class Tab {
 		if (this.#failed?.unconfirmed) this.#failed = undefined;
 	}
 
-	/** Prefers the saved copy of an interrupted reply: a worker that has lost only the relay goes on saving. @param {UIMessage | undefined} last of a transcript */
+	/** A transcript may have a dead worker's call as still waiting (R4621). @param {UIMessage | undefined} last of a transcript */
 	noteSavedReply(last) {
-		const hasReply = last?.role === "assistant" && last.parts.length > 0;
-		if (hasReply && this.interrupted !== undefined) this.interruptedReply = cutOffChunksOf(last);
+		if (last?.role === "assistant" && this.interrupted !== undefined) this.interruptedReply = cutOffChunksOf(last);
 	}
 
 	/** Forgets the error of an unconfirmed prompt whose reply has begun. @param {UIMessage[]} transcript @param {string | undefined} run the open one */
@@ -118,7 +117,7 @@ export class Tab {
 
 	/** @param {string} run */
 	interrupt(run) {
-		if (run !== this.interrupted) this.interruptedReply = undefined;
+		if (run !== this.interrupted) this.interruptedReply = [];
 		this.interrupted = run;
 		for (const reading of this.readings) {
 			if (reading.run === run) reading.interrupt();

@@ -85,6 +85,36 @@ async function startAsking(interruptAfter) {
 	return { app, way };
 }
 
+/** Cuts a worker off from the relay while its tool waits. `finish` lets it save the rest of its reply. */
+async function interruptCall() {
+	const way = await line();
+	const app = new App({ url: way.url }, 3000);
+	const paying = gate();
+	app.generate = (turn) => {
+		// The question makes the transcript have the call as waiting.
+		const execute = () => Promise.race([turn.ask("Pay?", { toolCallId: "pay" }), paying.opened]).then(() => "paid");
+		return streamSteps(turn, [[...say("One. "), call("pay")], say("Two.")], { pay: tool({ inputSchema: z.object({}), execute }) });
+	};
+	const page = await open(app);
+	const sent = page.chat.sendMessage({ text: "go" });
+	await until(() => page.lines()[1] === "One. " && callsOf(page.chat.lastMessage).length === 1);
+	way.set("cut");
+	await sent;
+	async function finish() {
+		paying.open();
+		await until(() => textOf(app.saved[1]) === "One. Two.");
+	}
+	return { app, page, finish };
+}
+
+/** Does what a page may do on focus, and checks that the saved reply stays. @param {App} app @param {Awaited<ReturnType<typeof open>>} page */
+async function reloadAndResume(app, { chat }) {
+	const transcript = plain(app.saved);
+	chat.messages = plain(transcript);
+	await chat.resumeStream();
+	assert.deepEqual([plain(chat.messages), chat.error?.message], [transcript, interrupted]);
+}
+
 /** Returns a client whose lists first wait for `link.wait`, as if that were the network. @param {App} app */
 function slowClient(app) {
 	const link = { wait: /** @type {(signal?: AbortSignal) => unknown} */ (() => {}) };
@@ -152,22 +182,36 @@ export const together = {
 	},
 
 	async "an interrupted reply does not hide a fuller one in the transcript"() {
-		const way = await line();
-		const app = new App({ url: way.url }, 3000);
-		const paying = gate();
-		const pay = tool({ inputSchema: z.object({}), execute: () => paying.opened.then(() => "paid") });
-		app.generate = (turn) => streamSteps(turn, [[...say("One. "), call("pay")], say("Two.")], { pay });
-		const page = await open(app);
-		const sent = page.chat.sendMessage({ text: "go" });
-		await until(() => page.lines()[1] === "One. " && callsOf(page.chat.lastMessage).length === 1);
-		way.set("cut");
-		await sent;
-		paying.open();
-		await until(() => textOf(app.saved[1]) === "One. Two.");
+		const { page, finish } = await interruptCall();
+		await finish();
 		page.watch();
 		await until(() => page.loads === 2);
 		await page.chat.resumeStream();
 		assert.deepEqual([page.lines(), page.chat.error?.message], [["go", "One. Two."], interrupted]);
+	},
+
+	async "nor if the page loads that by itself, whatever the tab has read or loaded before"() {
+		for (const hasWatch of [false, true]) {
+			const { app, page, finish } = await interruptCall();
+			if (hasWatch) {
+				page.watch();
+				await until(() => page.loads === 2);
+				await page.chat.resumeStream();
+			}
+			await finish();
+			await reloadAndResume(app, page);
+		}
+	},
+
+	async "nor in a tab that has only watched"() {
+		const { app, way } = await startAsking(3000);
+		const page = await open(app, { onChange() {} });
+		page.watch();
+		await until(() => page.questions.length === 1);
+		way.set("cut");
+		await until(() => page.questions.length === 0);
+		app.saved[1].parts = [{ type: "text", text: "Saved later.", state: "done" }];
+		await reloadAndResume(app, page);
 	},
 
 	async "an interrupted call fails again after the transcript is loaded, also in a tab that has not read it"() {
@@ -190,10 +234,9 @@ export const together = {
 		await until(async () => !(await app.row()).connected);
 		await assert.rejects(reader.transport.answer(question, "allow"), { kind: "refused", reason: "no-route", message: /^The server that was replying/ });
 		await sent;
-		reader.chat.messages = plain(app.saved);
-		await reader.chat.resumeStream();
+		reader.watch();
+		await until(() => reader.loads === 2 && reader.chat.error && callsOf(reader.chat.lastMessage)[0].state === "output-error");
 		assert.deepEqual([reader.lines(), reader.chat.error?.message, calls], [["go", "Wait."], interrupted, 1]);
-		assert.deepEqual(callsOf(reader.chat.lastMessage).map(({ state }) => state), ["output-error"]);
 		await until(() => late.questions.length === 0);
 		loading.open();
 		await until(() => late.chat.error?.message === interrupted && callsOf(late.chat.lastMessage)[0]?.state === "output-error");
@@ -390,9 +433,10 @@ async function pass(ms = 0) {
 	for (let i = 0; i < 20; i++) await nextTask();
 }
 
-/** Sends "hi" from a page that needs no network. @param {object} transport its options @param {object} [options] for the watch */
-async function sendOffline(transport, options) {
+/** Sends "hi" from a page that needs no network. @param {object} transport its options @param {object} [options] for the watch @param {object[]} [saved] */
+async function sendOffline(transport, options, saved = []) {
 	const app = new App();
+	app.saved = saved;
 	const sluice = { sessions: async () => ({ sessions: [], cursor: "" }), follow: () => chunks(gate().opened) };
 	/** @type {(string | undefined)[]} */
 	const refused = [];
@@ -433,9 +477,9 @@ export const alone = {
 			const { app, page, refused } = await sendOffline({ fetch });
 			app.saved = [user("u", "before the edit"), user("other", "hi")];
 			await pass(9999);
-			assert.deepEqual([refused, page.lines(), page.chat.error?.message], [[], [], "No."]);
+			assert.deepEqual([refused, page.lines(), page.chat.error?.message], [[], ["hi"], "No."]);
 			await pass(1);
-			assert.deepEqual(refused, ["hi"]);
+			assert.deepEqual([refused, page.lines()], [["hi"], ["before the edit", "hi"]]);
 			await pass(10_000);
 			assert.deepEqual([refused, page.chat.error], [["hi"], undefined]);
 		}
@@ -452,16 +496,33 @@ export const alone = {
 
 	"neither the next prompt nor a slow, early transcript settles a prompt": simulated(async () => {
 		const { app, page, refused } = await sendOffline({});
-		const loading = gate();
-		page.delay = loading.opened;
+		await pass(5000);
 		await page.chat.sendMessage(user("saved", "two"));
 		await page.chat.sendMessage(user("lost", "three"));
-		await pass();
+		const loading = gate();
+		page.delay = loading.opened;
+		await pass(5000); // the load for the first prompt begins
 		app.saved = [user("saved", "two")];
 		await pass(10_000);
 		loading.open();
 		await pass();
 		assert.deepEqual(refused, ["hi", "three"]);
+	}),
+
+	"a retry after a 502 posts the prompt, and not the one before it": simulated(async () => {
+		/** @type {string[]} */
+		const posted = [];
+		function fetch(/** @type {unknown} */ _, /** @type {any} */ { body }) {
+			posted.push(textOf(JSON.parse(body).messages.at(-1)));
+			return badGateway();
+		}
+		const saved = [user("first", "before"), { id: "r", role: "assistant", parts: [{ type: "text", text: "Keep me." }] }];
+		const { page, refused } = await sendOffline({ fetch }, {}, saved);
+		await pass(9999);
+		await page.chat.regenerate();
+		assert.deepEqual([posted, page.lines()], [["hi", "hi"], ["before", "Keep me.", "hi"]]);
+		await pass(1);
+		assert.deepEqual([refused, page.lines()], [["hi"], ["before", "Keep me."]]);
 	}),
 
 	"without onRefusal, a prompt stays on the page for a retry": simulated(async () => {
