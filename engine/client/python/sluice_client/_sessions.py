@@ -20,7 +20,7 @@ from ._writer import Writers
 
 _MAX_SESSIONS = 10_000  # as many as a connection can claim (R146)
 _MAX_CLAIM_BYTES = 48 << 10  # a hello has at most 64 KiB (R332)
-RUN_ENDS = ("run.finished", "run.failed", "run.cancelled")
+_RUN_ENDS = ("run.finished", "run.failed", "run.cancelled")
 
 S = TypeVar("S", bound=BaseSession)
 
@@ -171,7 +171,7 @@ class Sessions(Generic[S]):
 
     def note_run_end(self, event: Event) -> None:
         """Ends a run's replies and questions, if the event is its end (R3401)."""
-        if event["type"] not in RUN_ENDS or not string(event, "run"):
+        if event["type"] not in _RUN_ENDS or not string(event, "run"):
             return
         name, run = string(event, "session"), event["run"]
         self.writers.abort(name, lambda writer: writer._run == run)

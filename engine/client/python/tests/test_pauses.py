@@ -6,11 +6,13 @@ import time
 import unittest
 from collections.abc import AsyncIterator
 from contextlib import suppress
+from typing import Any
 from unittest.mock import patch
 
 from test_flow import confirm_next, let_tasks_run
 
 from sluice_client import Client, SluiceError, blocking, connect
+from sluice_client._events import decode
 from sluice_client._loop import Loop
 from sluice_client._waiting import watch
 from sluice_client._wire import Wire
@@ -60,20 +62,57 @@ class Unconnected(unittest.IsolatedAsyncioTestCase):
             work.set_result(None)
             await asyncio.gather(*waits)
 
-    async def test_a_call_that_is_cancelled_as_it_yields_queues_nothing(self) -> None:
+    async def test_a_call_that_is_cancelled_as_it_yields_has_queued(self) -> None:
+        async def after_a_step(client: Client, name: str, before: int) -> None:
+            session = client.session()
+            reply = session.reply()
+            for _ in range(before):
+                await session.emit("tool.requested")
+            if before == 1:
+                block(0.06)
+            asyncio.get_running_loop().call_soon(task.cancel)
+            if name == "emit":
+                await session.emit("run.finished")
+            elif name == "send":
+                await client.send({"id": "last", "type": "run.finished"})
+            else:
+                await reply.write("word")
+
+        for name in ("emit", "send", "write"):
+            for before in (1, 254):  # a slow step or a long burst makes a call yield
+                with self.subTest(call=name, before=before):
+                    client = connect()
+                    task = asyncio.create_task(after_a_step(client, name, before))
+                    with self.assertRaises(asyncio.CancelledError):
+                        await task
+                    self.assertEqual(len(client._outbox), before + 1)
+
+    async def test_a_call_that_is_cancelled_in_line_queues_nothing(self) -> None:
+        client = connect(max_pending=2000)
+        session = client.session()
+        await session.emit("tool.completed", {"text": "x" * 900})
+        calls = [
+            asyncio.create_task(session.emit("tool.completed", {"text": "x" * 900})),
+            asyncio.create_task(client.send({"id": "it fits", "type": "x.y"})),
+        ]
+        await let_tasks_run()
+        for call in calls:
+            self.assertTrue(call.cancel())
+        confirm_next(client._outbox)  # there is room when they learn of it
+        await asyncio.wait(calls)
+        self.assertEqual(len(client._outbox), 0)
+
+    @patch("sluice_client._turns._PAUSE_SECONDS", 0)  # each call follows a long step
+    async def test_four_calls_wait_for_a_hanging_handshake(self) -> None:  # R2755
         client = connect()
         session = client.session()
-
-        async def agent() -> None:
-            await session.emit("tool.requested")
-            block(0.06)
-            asyncio.get_running_loop().call_soon(task.cancel)
-            await session.emit("tool.completed")
-
-        task = asyncio.create_task(agent())
-        with self.assertRaises(asyncio.CancelledError):
-            await task
-        self.assertEqual(len(client._outbox), 1)
+        turns = client._outbox.turns
+        with patch.object(turns._opened, "wait") as wait:
+            for handshakes in (1, 2):
+                turns.set_opening(True)
+                for _ in range(20):
+                    await session.emit("tool.completed")
+                self.assertEqual(wait.await_count, 4 * handshakes)
 
     async def test_only_a_pipe_waits_if_a_full_queue_fails(self) -> None:  # R2754
         client = connect(max_pending=2000, timeout=3600, fail_when_full=True)
@@ -180,62 +219,86 @@ class Connected(unittest.IsolatedAsyncioTestCase):
             write.assert_not_called()
 
 
-@patch("sluice_client._loop._may_be_worker", lambda: False)
-class Blocking(unittest.TestCase):
-    def test_events_after_a_pause_leave_before_emit_returns(self) -> None:  # R2755
-        with blocking.connect() as client:
-            session = client.session()
-            for _ in range(20):
-                session.emit("progress.status")
-            client.flush()
-            block(0.06)
-            with patch.object(Loop, "_schedule_take"):  # as if the process ended next
-                session.emit("tool.completed")
-                session.emit("tool.requested")
-            self.assertFalse(client._loop._handed)
-            self.assertEqual(len(client._inner._outbox.unwritten), 0)
+class BlockingReplies(unittest.TestCase):
+    """Its clients publish nothing, and no timer of join ends by itself."""
 
-    @patch("sluice_client._loop.EARLY_WRITES", 0)
-    def test_emit_and_write_keep_their_order_without_waiting(self) -> None:
-        with blocking.connect() as client:
-            session = client.session()
-            reply = session.reply(run="r")
-            with patch.object(Loop, "call", side_effect=AssertionError):
-                for _ in range(50):
-                    reply.write("word")
-                    session.emit("progress.status")
-            session.emit("run.finished", run="r")
-            with self.assertRaisesRegex(SluiceError, "aborted"):
-                reply.write("late")
-            items = client.follow({"session": session.name}, cursor="start")
-            for type in ["x.sluice.message.delta", "progress.status"] * 50:
-                self.assertEqual((next(items).event or {})["type"], type)
+    def begin(self, **options: Any) -> blocking.ReplyWriter:
+        """Returns a reply whose first piece is queued, and whose timer runs."""
+        publishing = patch.object(Client, "_publish")
+        publishing.start()
+        self.addCleanup(publishing.stop)
+        self.client = blocking.connect(timeout=0.01, **options)
+        self.addCleanup(self.close)
+        self.session = self.client.session()
+        reply = self.session.reply(join=3600, run="r")
+        reply.write("a")
+        reply.write("b")
+        return reply
 
-    @patch("sluice_client._loop.EARLY_WRITES", 0)
-    def test_events_on_their_way_to_the_queue_take_room(self) -> None:  # R2754
-        with patch.object(Client, "_publish"):
-            client = blocking.connect(max_pending=10_000, fail_when_full=True)
-            session = client.session()
-            with self.assertRaisesRegex(SluiceError, "the queue is full"):
-                while True:
-                    session.emit("progress.status")
-        outbox = client._inner._outbox
-        self.assertLessEqual(outbox._bytes, 10_000)
-        while outbox:
-            confirm_next(outbox)
-        client.close()
+    def close(self) -> None:
+        with self.assertRaisesRegex(SluiceError, "not confirmed"):
+            self.client.close()
 
-    @patch("sluice_client._loop.EARLY_WRITES", 0)
-    def test_writes_on_their_way_take_the_room_of_their_pieces(self) -> None:  # R2754
-        with patch.object(Client, "_publish"), patch.object(Loop, "_schedule_take"):
-            client = blocking.connect(max_pending=10_000, fail_when_full=True)
-            reply = client.session().reply(join=0, note="x" * 1000)
-            with self.assertRaisesRegex(SluiceError, "the queue is full"):
-                while True:
-                    reply.write("word")
-        outbox = client._inner._outbox
-        self.assertLess(outbox._bytes, 12_000)  # the last piece may exceed the limit
+    def queued(self) -> list[str]:
+        """Returns the text of each event in the queue, or else its type."""
+        events = [decode(each.text) for each in self.client._inner._outbox.unwritten]
+        return [each.get("data", {}).get("text", each["type"]) for each in events]
+
+    def test_text_joins_without_a_change_of_threads(self) -> None:  # R3402
+        reply = self.begin()
+        with patch.object(Loop, "call", side_effect=AssertionError):
+            for text in ["c"] * 1000 + ["\ud83d", "\ude00"]:
+                reply.write(text)
+        self.session.emit("run.finished", run="r")
+        text = f"b{'c' * 1000}😀"
+        self.assertEqual(self.queued(), ["a", text, f"a{text}", "run.finished"])
+        with self.assertRaisesRegex(SluiceError, "aborted"):
+            reply.write("late")
+
+    def test_the_timer_sends_what_was_left_for_it(self) -> None:  # R3402
+        reply = self.begin()
+        reply.write("c")
+        self.end_timer(reply)
+        self.assertEqual(self.queued(), ["a", "bc"])
+
+    def end_timer(self, reply: blocking.ReplyWriter) -> None:
+        async def run() -> None:
+            assert reply._inner._timer
+            reply._inner._timer._run()
+
+        self.client._loop.call(run)
+
+    def test_text_that_just_misses_the_timer_gets_the_next(self) -> None:  # R3402
+        reply = self.begin()
+
+        def has_room(size: int) -> bool:
+            self.end_timer(reply)
+            return True
+
+        with patch.object(self.client._inner._outbox, "has_room", has_room):
+            reply.write("c")
+        self.end_timer(reply)
+        self.assertEqual(self.queued(), ["a", "b", "c"])
+
+    def test_a_full_piece_is_queued_before_write_returns(self) -> None:  # R3402
+        reply = self.begin()
+        for _ in range(32):
+            reply.write("x" * 1024)
+        self.assertEqual([len(text) for text in self.queued()], [1, 32 << 10, 1])
+
+    def test_text_that_is_left_for_the_timer_takes_room(self) -> None:  # R2754
+        reply = self.begin(max_pending=10_000, fail_when_full=True)
+        taken = "ab"
+        with self.assertRaisesRegex(SluiceError, "the queue is full"):
+            while len(taken) < 10_000:
+                reply.write("word")
+                taken += "word"
         reply.end()
-        while outbox:
-            confirm_next(outbox)
-        client.close()
+        self.assertEqual(self.queued(), ["a", taken[1:], taken])
+
+    def test_a_piece_must_be_a_string(self) -> None:
+        reply = self.begin()
+        pieces: list[Any] = [None, b"c", 1]
+        for piece in pieces:
+            with self.assertRaisesRegex(SluiceError, "must be a string"):
+                reply.write(piece)

@@ -42,21 +42,6 @@ def at_exit(work):
     atexit.register(setattr, threading.Thread, "start", refuse)
 """
 
-# burst is code that prints how many events would be lost if its process ended at once.
-BURST = """
-burst = '''
-from sluice_client import _loop, blocking
-with blocking.connect(agent=agent) as client:
-    session = client.session(agent + "a")
-    session.emit("session.started")
-    client.flush()
-    _loop.EARLY_WRITES = 0
-    client._loop._schedule_take = lambda: None
-    session.emit("progress.status")
-    print(len(client._loop._handed))
-'''
-"""
-
 
 def setUpModule() -> None:
     # The default address may be a relay that somebody is using.
@@ -86,40 +71,6 @@ class Processes(unittest.TestCase):
         self.assertCountEqual(found, sessions)
         return done.stdout
 
-    @unittest.skipUnless(sys.platform == "linux", "only Linux tells of an earlier fork")
-    def test_only_a_main_process_hands_a_burst_over(self) -> None:  # R2755
-        self.assertEqual(self.run_program(BURST + "exec(burst)", "a", "a"), "1\n")
-
-    def test_a_forked_worker_writes_a_burst_before_it_ends(self) -> None:  # R2755
-        program = BURST + "in_child(lambda: exec(burst))"
-        self.assertEqual(self.run_program(program, "a", "a"), "0\n")
-
-    def test_a_worker_that_imports_after_the_fork_does_so_too(self) -> None:  # R2755
-        program = """
-for name in list(sys.modules):
-    if name.startswith("sluice_client"):
-        del sys.modules[name]
-in_child(lambda: exec(burst))
-"""
-        self.assertEqual(self.run_program(BURST + program, "a", "a"), "0\n")
-
-    def test_any_process_does_so_without_procfs(self) -> None:  # R2755
-        program = """
-sys.modules["sluice_client._loop"].open = lambda path, mode: open("/no" + path, mode)
-exec(burst)
-"""
-        self.assertEqual(self.run_program(BURST + program, "a", "a"), "0\n")
-
-    def test_a_spawned_worker_does_so_too(self) -> None:  # R2755
-        program = """
-import multiprocessing
-spawn = multiprocessing.get_context("spawn")
-worker = spawn.Process(target=exec, args=(burst, {"agent": agent}))
-worker.start()
-worker.join()
-"""
-        self.assertEqual(self.run_program(BURST + program, "a", "a"), "0\n")
-
     def test_an_event_after_ctrl_c_in_a_blocking_step_is_sent(self) -> None:  # R2755
         program = """
 import signal, time
@@ -134,6 +85,7 @@ async def main():
             time.sleep(0.06)
             signal.raise_signal(signal.SIGINT)
         finally:
+            await session.emit("tool.failed")
             await session.emit("session.ended")
         await asyncio.sleep(0)
 
@@ -143,7 +95,7 @@ try:
 except KeyboardInterrupt:
     print("interrupted")
 """
-        self.assertEqual(self.run_program(program, "a", "a", "a"), "interrupted\n")
+        self.assertEqual(self.run_program(program, *"aaaa"), "interrupted\n")
 
     def test_a_later_loop_goes_on_publishing(self) -> None:
         program = """

@@ -5,6 +5,7 @@ No name is looked up: only the tests' own proxy knows relay.invalid.
 
 import asyncio
 import base64
+import logging
 import os
 import socket
 import unittest
@@ -19,6 +20,7 @@ from test_parsing import mutations
 from sluice_client import Client, SluiceError, connect
 from sluice_client._access import _is_private
 from sluice_client._dialer import Dialer, Proxy, _await_tunnel, parse_proxy, proxy_for
+from sluice_client._errors import warn_once
 
 
 def setUpModule() -> None:
@@ -112,6 +114,10 @@ class Tunnels(unittest.IsolatedAsyncioTestCase):
         lookup = patch.object(asyncio.get_running_loop(), "getaddrinfo", self.look_up)
         lookup.start()
         self.addCleanup(lookup.stop)
+        warn_once.cache_clear()
+        log = patch.object(logging.getLogger("sluice_client"), "warning")
+        self.warning = log.start()
+        self.addCleanup(log.stop)
 
     async def look_up(self, host: str, port: int, **options: Any) -> list[Any]:
         if host == "proxy.invalid":
@@ -177,6 +183,35 @@ class Tunnels(unittest.IsolatedAsyncioTestCase):
         line = f"CONNECT relay.invalid:{self.relay.port} HTTP/1.1\r\n"
         self.assertTrue(self.requests[0].startswith(line.encode()))
 
+    async def test_a_token_through_the_proxy_warns_once(self) -> None:  # R4453
+        async def publish(client: Client) -> None:
+            await client.session().emit("session.started")
+
+        for use in (publish, Client.sessions):
+            warn_once.cache_clear()
+            self.warning.reset_mock()
+            problems: list[SluiceError] = []
+            for _ in range(2):
+                async with self.connect("secret", on_problem=problems.append) as client:
+                    await use(client)
+            self.warning.assert_called_once_with(
+                f"the proxy {self.address} can read the token that goes through it: "
+                "use https, or list relay.invalid in NO_PROXY if it needs no proxy"
+            )
+            self.assertEqual(problems, [])
+
+    async def test_a_proxy_that_reads_no_token_is_no_reason_to_warn(self) -> None:
+        variables = dict.fromkeys(
+            ("http_proxy", "https_proxy"), f"ann:secret@{self.address}"
+        )
+        for scheme, token in (("http", ""), ("https", "t")):
+            with patch.dict(os.environ, variables, no_proxy=""):
+                relay = connect(f"{scheme}://relay.invalid:{self.relay.port}")._relay
+            (await relay.dialer.dial()).close()
+            relay._warn_of_proxy(token)
+            self.assertIsNotNone(relay.dialer.through)
+        self.warning.assert_not_called()
+
     async def test_a_silent_direct_way_goes_through_the_proxy(self) -> None:
         self.direct = "silent"
         with patch("sluice_client._dialer._HEAD_START_SECONDS", 0):
@@ -188,6 +223,7 @@ class Tunnels(unittest.IsolatedAsyncioTestCase):
         with patch("sluice_client._dialer._HEAD_START_SECONDS", 60):
             await self.use_everything()
         self.assertEqual(self.requests, [])
+        self.warning.assert_not_called()
 
     async def test_a_relay_that_has_restarted_is_reached_directly(self) -> None:
         self.direct_after_probe = "open"

@@ -89,6 +89,18 @@ class Streams(unittest.IsolatedAsyncioTestCase):
         await request.closed()
         self.assertIsNone(await anext(items, None))
 
+    async def test_an_unread_connection_outlasts_a_long_step(self) -> None:  # R2763
+        items = self.client.follow()
+        request = await self.begin(items, event(1))
+        await self.time_out(items)
+        loop = asyncio.get_running_loop()
+        clock = loop.time
+        with patch.object(loop, "time", lambda: clock() + 20):
+            await asyncio.sleep(0.001)  # all that is due by then runs first
+        request.send(event(2))
+        self.assertEqual((await asyncio.wait_for(anext(items), 10)).cursor, "c2")
+        self.assertTrue(self.requests.empty())
+
     @patch("sluice_client._reader._LINGER_SECONDS", 0)
     async def test_a_read_after_the_connection_has_closed_resumes(self) -> None:
         items = self.client.follow()
