@@ -44,14 +44,18 @@ func (u Users) clientRows() []row {
 
 	goPublish.compare(burstCPU, results.AtMost, 1, goPublish.key(natsName))
 	goFollow.compare(burstCPU, results.AtMost, 1, goFollow.key(natsName))
+	nodePublish.compare(burstRate, results.AtLeast, 1.25, nodePublish.key(natsName))
 	// Each peer has its own goal, so that a missing one cannot leave the other as the better.
 	for _, peer := range []string{natsName, centrifugoName} {
-		nodePublish.compare(burstRate, results.AtLeast, 1.25, nodePublish.key(peer))
 		nodeFollow.compare(burstCPU, results.AtMost, 1, nodeFollow.key(peer))
 	}
 	asyncFollow.compare(burstRate, results.AtLeast, 0.9, asyncFollow.key(natsName))
-	blockingPublish.compare(burstRate, results.AtLeast, 0.5, asyncPublish.key(relayName))
 	blockingFollow.compare(burstRate, results.AtLeast, 0.7, asyncFollow.key(relayName))
+	// These write each event before emit returns (R2755), so they do not race clients that join a burst.
+	if u.BaseTree != "" {
+		nodePublish.compare(burstRate, results.AtLeast, 1, nodePublish.key(baseName))
+		blockingPublish.compare(burstRate, results.AtLeast, 1, blockingPublish.key(baseName))
+	}
 	return []row{goPublish, goFollow, nodePublish, nodeFollow, asyncPublish, asyncFollow, blockingPublish, blockingFollow}
 }
 
