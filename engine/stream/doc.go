@@ -9,8 +9,9 @@
 // Thread rule: appending, and joining a ring, take a mutex; reading does not.
 // Entries and frames are immutable once appended, and the garbage collector
 // frees them. An entry's derived frames are built once under its own lock, and
-// dropped when it leaves the window. A withdrawn entry, such as one of a deleted
-// session, keeps its place in the window.
+// dropped when it leaves the window. They are a cache that no bound counts, so an
+// owner that lacks memory calls Log.DropFrames. A withdrawn entry, such as one of a
+// deleted session, keeps its place in the window.
 //
 // Readers that are catching up share an inverted index (postings) for each block of a
 // Log, to skip the entries that do not match. See block.go and package postings.
@@ -24,4 +25,6 @@
 // Rejected designs:
 //
 //   - Reading the next entries that leave a Log ahead of time: no measurable gain.
+//   - Keeping derived frames only for the newest entries: a loop may lag by half the
+//     window, and large events for many filters then cost three times as much.
 package stream

@@ -93,6 +93,18 @@ func (l *Log) trimLocked(o Pos) {
 	old.retire()
 }
 
+// DropFrames drops the derived frames of the held entries, and reports whether there
+// were any. Whoever needs one builds it again, and shares it. It takes time in
+// proportion to the window, but no lock. Any goroutine.
+func (l *Log) DropFrames() (dropped bool) {
+	for p, end := l.Oldest(), l.Next(); p < end; p++ {
+		if e, err := l.At(p); err == nil && e.dropFrames() {
+			dropped = true
+		}
+	}
+	return dropped
+}
+
 // Next returns the position that the next append will get. Any goroutine.
 func (l *Log) Next() Pos { return Pos(l.next.Load()) }
 
