@@ -9,7 +9,7 @@ import (
 // ShareCommits lets events that are not urgent wait briefly to share a commit (group commit),
 // provided that the default delivery delay of subscriptions is long enough to hide that wait
 // (R1910). Call it before serving.
-func (s *Surface) ShareCommits() { s.store.ShareCommits(max(s.cfg.Delay, s.cfg.MinDelay)) }
+func (s *Surface) ShareCommits() { s.store.ShareCommits(s.cfg.Delay, s.cfg.MinDelay) }
 
 // OnHeldInput implements serve.HoldHandler.
 func (k *socket) OnHeldInput() { k.requestCommit() }

@@ -5,7 +5,7 @@
 // in a process. It gathers submissions into commits, keeps one append in flight,
 // and hands every writer's records to a Sink in the log's order. A submission
 // is done when it is both stored and applied. A synced commit costs far more than an event,
-// so those of EnqueueShared wait for others. That pays only while the Journal is busy (busy.go).
+// so those of EnqueueShared wait for others. That pays most while the Journal is busy (busy.go).
 //
 // SQLite is a FleetLog (drops.go): each fleet has batches of its own, and a full log
 // gets holes. Drops says whose they are, so that only those fleets see a loss.

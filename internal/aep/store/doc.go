@@ -60,9 +60,9 @@
 //
 // # Group commit
 //
-// Each commit costs a sync of the disk. So while the journal is busy, a socket's routine event
-// may wait briefly to share a commit with others, unless a publisher or a subscriber would
-// notice (shared.go).
+// Each commit costs a sync of the disk. So while the journal is busy, or under a minimum delay,
+// a socket's routine event may wait briefly to share a commit with others, unless a publisher
+// or a subscriber would notice (shared.go).
 //
 // # Resuming from a cursor
 //

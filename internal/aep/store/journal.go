@@ -52,7 +52,7 @@ func (js journalStore) CatchUp(done func(error)) {
 // session. So it is enqueued without a deadline.
 func (js journalStore) Submit(sub Submission) Progress {
 	p := sub.Worker.newPending(js, &sub)
-	waits := sub.MayWait && js.j.IsBusy() && !js.s.IsShut()
+	waits := sub.MayWait && (js.s.sharesWhenQuiet || js.j.IsBusy()) && !js.s.IsShut()
 	from := history.Origin{Awaited: sub.isAwaited(), Fleet: sub.Fleet}
 	if sub.Pipelined { // a request's connection has nothing else waiting
 		from.Sender = sub.Sender
@@ -64,7 +64,7 @@ func (js journalStore) Submit(sub Submission) Progress {
 	case !sub.Fleet.NoteUse():
 		err = errRetired
 	case waits:
-		// Each commit costs a sync of the disk, so a busy relay's routine events share one (R1910).
+		// Each commit costs a sync of the disk, so routine events share one (R1910).
 		err = js.j.EnqueueShared(from, p.records, p.done)
 	case sub.Pipelined:
 		err = js.j.Enqueue(from, p.records, p.done)

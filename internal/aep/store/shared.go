@@ -28,15 +28,19 @@ type AckPattern struct {
 }
 
 // ShareCommits turns on group commit: events that are not urgent may wait briefly to share one
-// commit (R1910). delay is the default delivery delay of subscriptions. If that is too short to
-// hide the wait, group commit stays off. Call it before serving.
-func (s *Store) ShareCommits(delay time.Duration) { s.sharesCommits = !IsLowLatency(delay) }
+// commit (R1910). delay is the default delivery delay of subscriptions, and minDelay their
+// minimum. If both are too short to hide the wait, group commit stays off. A quiet relay skips
+// the default but never the minimum, so only that hides the wait there. Call it before serving.
+func (s *Store) ShareCommits(delay, minDelay time.Duration) {
+	s.sharesCommits = !IsLowLatency(max(delay, minDelay))
+	s.sharesWhenQuiet = !IsLowLatency(minDelay)
+}
 
 // SharesCommits reports whether any event may wait.
 func (s *Store) SharesCommits() bool { return s.sharesCommits }
 
-// MayWait reports whether an event may wait for a shared commit, should the relay be busy
-// (R1911). Call it once for each event of a socket. Loop only.
+// MayWait reports whether an event may wait for a shared commit (R1911). Call it once for each
+// event of a socket. Loop only.
 func (s *Store) MayWait(w *Worker, p *AckPattern, ev *aep.Event) bool {
 	if !s.sharesCommits {
 		return false

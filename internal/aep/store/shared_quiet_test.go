@@ -90,6 +90,25 @@ func TestAQuietRelayCommitsAtOnce(t *testing.T) {
 }
 
 // Covers R1910.
+func TestAQuietRelaySharesCommitsOnlyUnderALongMinimumDelay(t *testing.T) {
+	for minDelay, want := range map[time.Duration]int64{
+		2 * history.SharedWait:                  20,
+		2*history.SharedWait - time.Millisecond: 60,
+	} {
+		aeptest.WithDefaultDelay(t, func(t *testing.T, r *aeptest.Rig) {
+			r.Config.MinDelay = minDelay
+			r.Surface.ShareCommits()
+			threeInARow := func(millisecond int) int {
+				return bursts(1, 5)(min(millisecond%50, 11))
+			}
+			if commits, _ := newPlayer(r).play(threeInARow, time.Second); commits != want {
+				t.Errorf("minimum %v: %d commits for 20 bursts of 3, want %d", minDelay, commits, want)
+			}
+		})
+	}
+}
+
+// Covers R1910.
 func TestABurstAtAQuietRelayIsOneCommit(t *testing.T) {
 	aeptest.WithDefaultDelay(t, func(t *testing.T, r *aeptest.Rig) {
 		if commits, _ := newPlayer(r).play(bursts(20, 100), time.Second); commits != 10 {

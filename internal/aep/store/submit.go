@@ -22,7 +22,7 @@ type Submission struct {
 	// must not time out, because storing the later ones without it would leave a hole in its
 	// session. OpenTelemetry exports set it too, so that they do not time out.
 	Pipelined bool
-	// MayWait marks a pipelined event that may wait for a shared commit, if the relay is busy (R1910).
+	// MayWait marks a pipelined event that may wait for a shared commit (R1910).
 	MayWait bool
 	// Ahead marks the audit copy of a command, which may be stored ahead of other waiting
 	// events (R868).
