@@ -279,14 +279,18 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 	for name, c := range map[string]struct {
 		process                                    hooks.Process
 		foreground, first, relay, recent, stranded bool
+		network, mainRuns                          bool
 	}{
-		"a sandbox":                    {stranded: true},
-		"an earlier sandbox's process": {process: hooks.Process{PID: 2, Start: "1@elsewhere"}, stranded: true},
-		"a living process":             {process: hooks.Process{PID: os.Getpid(), Start: thisProcess(t).Start}},
-		"a recent hook":                {recent: true},
-		"in the foreground":            {foreground: true},
-		"in the state directory":       {first: true},
-		"with a relay":                 {relay: true},
+		"a sandbox":                       {stranded: true},
+		"an earlier sandbox's process":    {process: hooks.Process{PID: 2, Start: "1@elsewhere"}, stranded: true},
+		"a living process":                {process: hooks.Process{PID: os.Getpid(), Start: thisProcess(t).Start}},
+		"a recent hook":                   {recent: true},
+		"in the foreground":               {foreground: true},
+		"a sandbox that is the first":     {first: true, stranded: true},
+		"a machine's only adapter":        {first: true, network: true, mainRuns: true},
+		"a second machine":                {network: true},
+		"a container beside the main one": {network: true, mainRuns: true, stranded: true},
+		"with a relay":                    {relay: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
@@ -300,6 +304,13 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 				s.runDir = r.cfg.Dir
 			}
 			defer s.closeWorkers()
+			setNetwork(t, c.network)
+			if c.mainRuns {
+				must(t, makeDir(r.cfg.Dir))
+				unlock, err := platform.LockPath(r.cfg.Dir, platform.Exclusive, 0)
+				must(t, err)
+				defer unlock()
+			}
 			origin, err := json.Marshal(hooks.Origin{Process: c.process})
 			must(t, err)
 			hook := httptest.NewRequest(http.MethodPost, "/", payload("SessionStart", ""))
@@ -327,6 +338,7 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 func TestStrandedAdapterExitsAndLeavesItsLog(t *testing.T) {
 	shorten(t, &recordCheck)
 	shorten(t, &strandedAfter)
+	setNetwork(t, false)
 	r := newRig(t)
 	leaveRecord(t, r.cfg.Dir, otherBoot, 0)
 	r.start().stop()
@@ -335,4 +347,9 @@ func TestStrandedAdapterExitsAndLeavesItsLog(t *testing.T) {
 	if !hasEvents(here().subdir(r.cfg.Dir)) {
 		t.Error("the log is gone")
 	}
+}
+
+func setNetwork(t *testing.T, present bool) {
+	lacksNetwork = func() bool { return !present }
+	t.Cleanup(func() { lacksNetwork = platform.LacksNetwork })
 }

@@ -1,0 +1,31 @@
+package platform
+
+import (
+	"os/exec"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestOnlyAnAddressBeyondLoopbackIsANetwork(t *testing.T) {
+	runtime.LockOSThread() // never unlocked, so the thread ends with the test
+	if err := syscall.Unshare(syscall.CLONE_NEWNET); err != nil {
+		t.Skipf("cannot make a network namespace: %v", err)
+	}
+	for _, step := range []struct {
+		command string
+		lacks   bool
+	}{
+		{"link set lo up", true},
+		{"link add inner0 type veth peer name outer0", true},
+		{"address add 192.0.2.2/24 dev inner0", false},
+	} {
+		if out, err := exec.Command("ip", strings.Fields(step.command)...).CombinedOutput(); err != nil {
+			t.Skipf("cannot run ip %s: %v: %s", step.command, err, out)
+		}
+		if got := LacksNetwork(); got != step.lacks {
+			t.Errorf("after ip %s: LacksNetwork is %t", step.command, got)
+		}
+	}
+}
