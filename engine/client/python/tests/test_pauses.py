@@ -280,6 +280,20 @@ class BlockingReplies(unittest.TestCase):
         self.end_timer(reply)
         self.assertEqual(self.queued(), ["a", "b", "c"])
 
+    def test_text_that_just_misses_the_end_is_refused(self) -> None:  # R3402
+        reply = self.begin()
+
+        def has_room(size: int) -> bool:
+            reply.end()
+            return True
+
+        with (
+            patch.object(self.client._inner._outbox, "has_room", has_room),
+            self.assertRaises(SluiceError),
+        ):
+            reply.write("c")
+        self.assertEqual(self.queued(), ["a", "b", "ab"])
+
     def test_a_full_piece_is_queued_before_write_returns(self) -> None:  # R3402
         reply = self.begin()
         for _ in range(32):
