@@ -164,7 +164,9 @@ func (sc *scheduler) push(p *unsentBatch, r Record) {
 // closeOpen ends the time in which p collects records. It stops the batch's timer and recycles
 // its records, which the caller must have copied if it needs them.
 func (sc *scheduler) closeOpen(p *unsentBatch) {
-	if len(p.recs) > len(p.few) && sc.recordRoom+cap(p.recs) <= spareRecords {
+	// Pieces share one array, so a spare piece would keep the entries of the others in memory.
+	ownsRecords := !p.inPieces && len(p.recs) > len(p.few)
+	if ownsRecords && sc.recordRoom+cap(p.recs) <= spareRecords {
 		clear(p.recs)
 		sc.records, sc.recordRoom = append(sc.records, p.recs[:0]), sc.recordRoom+cap(p.recs)
 	}

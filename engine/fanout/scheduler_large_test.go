@@ -2,7 +2,9 @@ package fanout_test
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
+	"weak"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
@@ -199,4 +201,28 @@ func TestLargeEventsAreNotCopiedForEachGroup(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The pieces of a batch share one array of records, so a spare piece would keep the others' entries.
+func TestWrittenPiecesKeepNoEntries(t *testing.T) {
+	d := simloop.NewDriver()
+	script(t, d, "limits batch=1000 large=200\nsocket c1\nsubscribe c1 noack\ndrain")
+	e := d.Engine()
+	var entries []weak.Pointer[stream.Entry]
+	for seq := range int64(8) {
+		event := simloop.Event{Name: fmt.Sprint("e", seq), Session: "big", Seq: stream.Sequence{Seq: seq}, Bytes: 400}
+		entry := event.Entry()
+		e.Log.Append(entry) // not to a session's buffer, which would keep it
+		entries = append(entries, weak.Make(entry))
+	}
+	e.Waker.Wake()
+	script(t, d, "drain\nexpect c1 [big 0:0]..[big 0:7]")
+	e.Log.TrimBefore(e.Log.Next())
+	runtime.GC()
+	for _, entry := range entries {
+		if kept := entry.Value(); kept != nil {
+			t.Errorf("entry %d is still in memory", kept.Pos())
+		}
+	}
+	runtime.KeepAlive(d)
 }
