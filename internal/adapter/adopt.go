@@ -119,7 +119,8 @@ func (s *server) claim(run string, now time.Time) (claimed string, err error) {
 		return "", nil // it is held or gone
 	}
 	defer unlock()
-	if mayBeHeld(run, now) {
+	isOwn := run == here().subdir(s.cfg.Dir) // its adapter's lock would be visible
+	if !isOwn && mayBeHeld(run, now) {
 		return "", nil
 	}
 	logs := filepath.Join(run, logsDir)

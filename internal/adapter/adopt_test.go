@@ -62,6 +62,19 @@ func TestAdapterSendsAnAbandonedLog(t *testing.T) {
 }
 
 // Covers R4683.
+func TestALogOfThisPlaceIsTakenAtOnce(t *testing.T) {
+	for p, due := range map[place]bool{here(): true, otherBoot: false} {
+		r := newRig(t)
+		run := p.subdir(r.cfg.Dir)
+		abandon(r, run, 0)
+		must(t, os.Remove(filepath.Join(run, instanceFile))) // as by a stranded adapter
+		if claimed, err := adopter(r).claim(run, time.Now()); (claimed != "") != due || err != nil {
+			t.Errorf("%v: claimed %q, error %v", p, claimed, err)
+		}
+	}
+}
+
+// Covers R4683.
 func TestOneOfSeveralAdoptersGetsALog(t *testing.T) {
 	setUptime(t, time.Hour)
 	r := newRig(t)
