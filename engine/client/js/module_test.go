@@ -101,8 +101,8 @@ func TestBunsLimitOfRequestsIsNamed(t *testing.T) {
 }
 
 // Covers R4760.
-func TestAWatchYieldsOnceForEachRead(t *testing.T) {
-	runNode(t, "testdata/watch.mjs")
+func TestAWatchYieldsAtAPauseAndInAnOutage(t *testing.T) {
+	runNode(t, "--no-warnings", "testdata/watch.mjs")
 }
 
 // Covers R2755.

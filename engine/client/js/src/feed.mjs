@@ -22,6 +22,7 @@ import { parse } from "./values.mjs";
  * @property {(headers: Headers) => Unsupported | undefined} lackOf what a response shows that the relay cannot do
  * @property {(connection: Connection) => (message: Json, text: string) => Block | void} listen returns the receiver of a new socket's messages
  * @property {(blocks: Block[], onConnected: () => void) => Iterable<T>} take returns what the caller gets for one read
+ * @property {{takeAtPause(next: Promise<unknown>): Promise<T[]>, takeAtEnd(isOwn: boolean): T[]}} [table] holds back what many reads have brought
  */
 
 /** @param {string} data of a block */
@@ -32,13 +33,12 @@ export function messageOf(data) {
 }
 
 /**
- * Yields what the feed makes of each read. The caller must take all of that before it asks again.
+ * Yields what the feed makes of each read. The caller must take all of that before it asks again, and abort the call in the end.
  * An asynchronous step costs more than parsing an event, so the steps here are for whole reads.
  * @template T @param {Relay} relay @param {Feed<T>} feed @param {unknown} transport @param {AbortController} call
  */
 export async function* readsOf(relay, feed, transport, call) {
 	demand(transport === "sse" || transport === "websocket", 'transport must be "sse" or "websocket"');
-	const open = transport === "sse" ? streamOf : socketOf;
 	const retry = new Retry(relay);
 	const contact = new Deadline(relay.timeout, () => {
 		const awaitsResponse = transport === "sse" && retry.cause === "";
@@ -53,15 +53,23 @@ export async function* readsOf(relay, feed, transport, call) {
 		relay.hasAnswered = true;
 	};
 	for (;;) {
+		const reads = transport === "sse" ? streamOf(relay, feed, call.signal) : socketOf(relay, feed, retry, call.signal);
+		let wait; // stays undefined if the client itself has hung up
 		try {
-			for await (const blocks of open(relay, feed, retry, call.signal)) {
+			for (let read; !read?.done;) {
+				const next = reads.next();
+				if (feed.table) yield await feed.table.takeAtPause(next);
+				read = await next;
 				call.signal.throwIfAborted();
-				yield feed.take(blocks, onConnected);
+				if (read.done) wait = read.value;
+				else yield feed.take(read.value, onConnected);
 			}
 		} catch (error) {
 			// Once a stream has opened, this is an outage: an upgrade may not have reached every node.
 			if (error instanceof Unsupported && !hasOpened) throw new SluiceError("refused", error.message, "unsupported");
-			await retry.after(error, call.signal);
+			wait = retry.note(error, call.signal);
 		}
+		if (feed.table) yield feed.table.takeAtEnd(wait === undefined);
+		if (wait !== undefined) await retry.pause(wait, call.signal);
 	}
 }

@@ -74,6 +74,6 @@ export async function* socketOf(relay, feed, retry, signal) {
 	yield* inbox.reads();
 	const why = await ending;
 	retry.stretch = Math.min(connection.stretch * (why instanceof Disconnect && why.wasSilent ? 2 : 1), 256);
-	if (why instanceof Disconnect && isClosing) await retry.pause(why.wait, signal);
-	else if (why !== "full") throw why;
+	if (why instanceof Disconnect && isClosing) return why.wait;
+	if (why !== "full") throw why;
 }

@@ -39,8 +39,8 @@ export class Retry {
 		return Math.min(50 * 2 ** this.#failures, 5000) * (0.5 + Math.random() / 2);
 	}
 
-	/** Waits until the next attempt is due, or throws the final error. @param {unknown} error @param {AbortSignal} signal */
-	async after(error, signal) {
+	/** Returns the wait that a server has asked for, or throws the final error. @param {unknown} error @param {AbortSignal} signal */
+	note(error, signal) {
 		signal.throwIfAborted();
 		if (error instanceof SluiceError) throw error;
 		this.cause = describe(error);
@@ -52,7 +52,7 @@ export class Retry {
 		const problem = this.failure("; retrying");
 		if (!this.#reported.has(problem.kind)) this.#relay.report(problem);
 		this.#reported.add(problem.kind);
-		await this.pause(error instanceof HTTPError || error instanceof Disconnect ? error.wait : 0, signal);
+		return error instanceof HTTPError || error instanceof Disconnect ? error.wait : 0;
 	}
 
 	/** @param {number} asked the least time, as a server has named it @param {AbortSignal} signal */
@@ -89,7 +89,7 @@ export class Retry {
 			try {
 				return await attempt();
 			} catch (error) {
-				await this.after(error, signal);
+				await this.pause(this.note(error, signal), signal);
 			}
 		}
 	}

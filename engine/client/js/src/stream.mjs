@@ -7,7 +7,6 @@ import { MiB } from "./values.mjs";
 
 /** @import { Block, Feed } from "./feed.mjs" */
 /** @import { Relay } from "./relay.mjs" */
-/** @import { Retry } from "./retry.mjs" */
 
 /** Reads the blocks of a response. It reads only when asked, so TCP holds the relay back. */
 class BlockReader {
@@ -71,17 +70,16 @@ class BlockReader {
 function addField(block, line) {
 	const colon = line.indexOf(":");
 	const value = line.slice(line[colon + 1] === " " ? colon + 2 : colon + 1);
-	if (line.startsWith("data:")) block.data = value;
-	else if (line.startsWith("id:")) block.id = value;
-	else if (line.startsWith("event:")) block.event = value;
-	else if (line.startsWith("retry:")) block.retry = value;
+	const name = line.slice(0, Math.max(colon, 0));
+	if (name === "data" || name === "id" || name === "event" || name === "retry") block[name] = value;
 }
 
 /**
- * Yields for each read the blocks that have data or a cursor. After an orderly end, as at a token's expiry, it waits until the next stream is due.
- * @param {Relay} relay @param {Feed} feed @param {Retry} retry @param {AbortSignal} signal
+ * Yields for each read the blocks that have data or a cursor.
+ * After an orderly end, as at a token's expiry, it returns the wait that the relay asks for. If the client itself has hung up, it returns nothing.
+ * @param {Relay} relay @param {Feed} feed @param {AbortSignal} signal
  */
-export async function* streamOf(relay, feed, retry, signal) {
+export async function* streamOf(relay, feed, signal) {
 	const path = feed.path(relay.heartbeat);
 	const request = new AbortController();
 	let hasOpened = false;
@@ -108,13 +106,13 @@ export async function* streamOf(relay, feed, retry, signal) {
 			if (blocks.length > 0) yield blocks;
 		}
 	} catch (error) {
-		const hasWoken = request.signal.aborted && !signal.aborted;
-		if (!hasWoken) throw error;
+		if (request.signal.aborted && !signal.aborted) return undefined; // it has woken
+		throw error;
 	} finally {
 		forgetAbort();
 		request.abort();
 	}
 	// A busy relay, or a proxy that has lost it, sends an empty stream.
 	if (!hasOpened) throw new Disconnect("it is busy or away", wait);
-	await retry.pause(wait, signal);
+	return wait;
 }

@@ -4,6 +4,7 @@ import { demand } from "./errors.mjs";
 import { Unsupported } from "./failures.mjs";
 import { messageOf } from "./feed.mjs";
 import { refusalOf } from "./inbox.mjs";
+import { sleep } from "./time.mjs";
 import { isName, isObject } from "./values.mjs";
 
 /** @import * as api from "../client.mjs" */
@@ -30,43 +31,70 @@ class Table {
 	#isReplaced = false;
 	/** @type {{rows: Map<string, api.Row>, outdated: string} | undefined} until its end. Each connection begins with a new one. */
 	#snapshot;
+	/** @type {"down" | "live" | "reconnecting"} "down" before the first snapshot, and after a failed reconnect */
+	#state = "down";
+	/** @type {number | undefined} when the news must be yielded, even without a pause */
+	#due;
 
 	/** @param {Json} frame */
 	apply(frame) {
 		const { type, fleet, session, outdated } = frame;
 		if (type === "snapshot") this.#snapshot = { rows: new Map(), outdated: isName(outdated) ? outdated : "" };
-		if (type === "snapshot.end") this.#endSnapshot();
+		if (type === "snapshot.end" && this.#snapshot) this.#endSnapshot(this.#snapshot);
 		if (typeof session !== "string") return;
 		const key = isName(fleet) ? `${fleet}/${session}` : session;
 		const row = /** @type {api.Row} */ (frame);
 		if (this.#snapshot) {
 			if (type === "row") this.#snapshot.rows.set(key, row);
 			if (type === "row.removed") this.#snapshot.rows.delete(key);
-		} else {
-			if (type === "row") this.#put(key, row);
-			if (type === "row.removed") this.#remove(key);
-		}
+		} else if (type === "row") this.#put(key, row);
+		else if (type === "row.removed") this.#remove(key);
 	}
 
-	/** Returns the changes since the last update, unless there are none or a snapshot is unfinished. @returns {api.Update | undefined} */
-	takeUpdate() {
-		const hasNews = this.#isReplaced || this.#changed.size > 0 || this.#removed.size > 0;
-		if (!hasNews || this.#snapshot) return undefined;
+	/**
+	 * News waits until the connection has paused for 5 ms or failed, but at most a second. So a slow caller skips states.
+	 * A hidden tab may stretch this timer to a second. It stretches only chains of timers to a minute, and a message ends a chain.
+	 * @param {Promise<unknown>} next read
+	 */
+	async takeAtPause(next) {
+		if (!this.#hasNews()) return [];
+		this.#due ??= performance.now() + 1000;
+		const goesOn = await Promise.race([next.then(() => true, () => false), sleep(5)]);
+		return goesOn && performance.now() < this.#due ? [] : [this.#takeUpdate()];
+	}
+
+	/** Ends an attempt. The first reconnect that fails is news. @param {boolean} isOwn the client has hung up, so nothing has failed */
+	takeAtEnd(isOwn) {
+		this.#snapshot = undefined;
+		if (this.#state === "reconnecting" && !isOwn) {
+			this.#state = "down";
+			this.#outdated = "the connection to the relay is lost";
+			return [this.#takeUpdate()];
+		}
+		if (this.#state === "live") this.#state = "reconnecting";
+		return this.#hasNews() ? [this.#takeUpdate()] : [];
+	}
+
+	#hasNews() {
+		return !this.#snapshot && (this.#isReplaced || this.#changed.size > 0 || this.#removed.size > 0);
+	}
+
+	/** @returns {api.Update} */
+	#takeUpdate() {
 		const update = { rows: this.#rows, changed: [...this.#changed.values()], removed: [...this.#removed.values()], outdated: this.#outdated };
 		this.#changed.clear();
 		this.#removed.clear();
 		this.#added.clear();
 		this.#isReplaced = false;
+		this.#due = undefined;
 		return update;
 	}
 
-	#endSnapshot() {
-		if (!this.#snapshot) return;
-		const { rows, outdated } = this.#snapshot;
-		for (const key of this.#rows.keys()) {
-			if (!rows.has(key)) this.#remove(key);
-		}
+	/** @param {{rows: Map<string, api.Row>, outdated: string}} snapshot */
+	#endSnapshot({ rows, outdated }) {
+		for (const key of this.#rows.keys()) if (!rows.has(key)) this.#remove(key);
 		for (const [key, row] of rows) this.#put(key, row);
+		this.#state = "live";
 		this.#outdated = outdated;
 		this.#isReplaced = true;
 		this.#snapshot = undefined;
@@ -96,7 +124,7 @@ class Table {
 export class RowFeed {
 	/** @type {Record<string, string[]>} */
 	#filter = {};
-	#table = new Table();
+	table = new Table();
 
 	/** @param {api.WatchOptions} options */
 	constructor({ filter = {} }) {
@@ -113,9 +141,7 @@ export class RowFeed {
 	/** @param {number} heartbeat */
 	path(heartbeat) {
 		const query = new URLSearchParams({ watch: "1", heartbeat_ms: String(heartbeat) });
-		for (const [name, values] of Object.entries(this.#filter)) {
-			for (const value of values) query.append(name, value);
-		}
+		for (const [name, values] of Object.entries(this.#filter)) values.forEach((value) => query.append(name, value));
 		return `/sessions?${query}`;
 	}
 
@@ -151,9 +177,8 @@ export class RowFeed {
 			if (name !== undefined || data === undefined) continue;
 			const frame = messageOf(data);
 			if (frame.type === "snapshot") onConnected();
-			this.#table.apply(frame);
+			this.table.apply(frame);
 		}
-		const update = this.#table.takeUpdate();
-		return update ? [update] : [];
+		return [];
 	}
 }
