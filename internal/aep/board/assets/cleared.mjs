@@ -1,9 +1,13 @@
 // The runs that this browser has cleared from the inbox. It stores a number for
 // each, so the storage is bounded and names no session (R2163).
 
+import { runKey } from "./lastrun.mjs";
 import { repaint } from "./paint.mjs";
+import { perRow } from "./rows.mjs";
 import { stored } from "./token.mjs";
 import { list } from "./wire.mjs";
+
+/** @import {Row} from "./wire.mjs" */
 
 const key = `sluice-board-cleared:${location.pathname}`;
 const maxStored = 100_000; // at most 1.1 million characters, within every browser's quota
@@ -20,8 +24,10 @@ function hash(run) {
 	return sum >>> 0;
 }
 
-/** @param {string} run its runKey */
-export const isCleared = (run) => cleared.has(hash(run));
+const runHash = perRow((row) => hash(runKey(row)));
+
+/** Reports whether a row's last run is cleared. @param {Row} row */
+export const isCleared = (row) => cleared.has(runHash(row));
 
 /**
  * Clears runs, and forgets the oldest of those that are no longer listed.

@@ -6,7 +6,7 @@ import { find, setText } from "./dom.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { waitAfter } from "./retry.mjs";
 import { relay, rows } from "./rows.mjs";
-import { listed } from "./pairs.mjs";
+import { paired } from "./pairs.mjs";
 import { placeKey } from "./wire.mjs";
 import { number } from "./words.mjs";
 
@@ -28,10 +28,15 @@ import { number } from "./words.mjs";
 
 const step = 50;
 const maxSessions = 5000;
+// The relay's list also has every session that has a row, at about 1 KB each.
+// With more rows than this, a search reads it only on request.
+const maxRowsToSearch = 500;
 const dayFormat = new Intl.DateTimeFormat("en", { weekday: "long", month: "short", day: "numeric", year: "numeric" });
 
-/** Whether the user has asked for the list. A search shows it too. */
+/** Whether the user has asked for the list. */
 export let isEarlierOpen = false;
+/** @type {number | undefined} how many rows there were when the search began */
+let rowsAtSearch;
 /** @type {Reading | undefined} It is dropped with the list, so that the next one is up to date. */
 let reading;
 
@@ -69,16 +74,18 @@ function noteOf({ found, next, wanted, error, dueAt, incomplete }, matches) {
 
 /** Draws all but the sessions, and returns those under the names of their days. @param {(row: Row) => boolean} matches @param {boolean} isSearching */
 export function earlierDays(matches, isSearching) {
-	const isShown = isEarlierOpen || isSearching;
+	rowsAtSearch = isSearching ? rowsAtSearch ?? rows.size : undefined;
+	const isSearched = rowsAtSearch !== undefined && rowsAtSearch <= maxRowsToSearch;
+	const isShown = isEarlierOpen || isSearched;
 	/** @type {Map<string, Row[]>} */
 	const days = new Map();
 	find("#past").hidden = !isShown;
-	find("#past-toggle").hidden = isSearching;
+	find("#past-toggle").hidden = isSearched;
 	setText(find("#past-toggle"), isEarlierOpen ? "Hide earlier sessions" : "Show earlier sessions");
 	reading = isShown ? reading ?? { found: new Map(), next: "", pace: newPace(), wanted: step, failures: 0, dueAt: 0 } : undefined;
 	if (!reading) return days;
 
-	const found = [...listed(reading.found)].filter(([key, row]) => !rows.has(key) && matches(row)).map(([, row]) => row);
+	const found = [...paired(reading.found)].filter(([key, row]) => !rows.has(key) && matches(row)).map(([, row]) => row);
 	const mayRead = relay.live && !reading.isLoading && performance.now() >= reading.dueAt && reading.next !== undefined && reading.found.size < maxSessions;
 	if (mayRead && found.length <= reading.wanted) void readOn(reading);
 	setText(find("#past-note"), noteOf(reading, found.length));

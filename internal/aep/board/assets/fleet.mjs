@@ -7,7 +7,7 @@ import { earlierDays } from "./earlier.mjs";
 import { failureOf } from "./lastrun.mjs";
 import { nameOf } from "./names.mjs";
 import { paintNow, repaint } from "./paint.mjs";
-import { isMine, now, stateOf } from "./rows.mjs";
+import { isMine, now, perRow, stateOf } from "./rows.mjs";
 import { listed } from "./pairs.mjs";
 import { isAimedAt } from "./steady.mjs";
 import { spending } from "./usage.mjs";
@@ -16,6 +16,7 @@ import { age, capital, count, fleetName, joined, number, ownerOf } from "./words
 
 /** @import {Row} from "./wire.mjs" */
 /** @typedef {{key: string, project?: string, title: string, rows: Row[]}} Group Those of a project, or of an earlier day. */
+/** @typedef {{row: Row, isOwn: boolean, quiet: number}} Ranked A row, with what decides its place. */
 
 const states = ["waiting", "active", "idle", "paused", "stale", "silent", "ended"];
 const rareStates = ["paused", "stale", "silent"];
@@ -27,13 +28,15 @@ const minute = 60_000;
 
 const search = /** @type {HTMLInputElement} */ (find("#search"));
 const projects = find("#groups");
-/** @type {WeakMap<Row, string>} */
-const searchTexts = new WeakMap();
+let isAimed = false; // at the projects, when the redraw began
 let onlyState = "";
 let groupLimit = moreGroups;
 
 /** @param {string} a @param {string} b */
 const compare = (a, b) => Number(a > b) - Number(a < b);
+
+const sinceOf = perRow((row) => Date.parse(row.since) || 0);
+const projectKey = perRow((row) => keyOf(row.project, row.fleet));
 
 /**
  * Returns for how long a session has been quiet; a question comes before all. It counts
@@ -43,43 +46,64 @@ const compare = (a, b) => Number(a > b) - Number(a < b);
 function quietFor(row, time) {
 	const state = stateOf(row);
 	if (state === "waiting") return -1;
-	return state === "active" ? 0 : Math.max(Math.floor((time - (Date.parse(row.since) || 0)) / minute), 0);
+	return state === "active" ? 0 : Math.max(Math.floor((time - sinceOf(row)) / minute), 0);
 }
 
-/** Puts the user's own sessions first, and then those with the latest activity (R2867). @param {Row[]} all */
+/** @param {Row} row @param {number} time @returns {Ranked} */
+const ranked = (row, time) => ({ row, isOwn: isMine(row), quiet: quietFor(row, time) });
+
+/** Puts the user's own sessions first, and then those with the latest activity (R2867). @param {Ranked} a @param {Ranked} b */
+function byRank(a, b) {
+	return Number(b.isOwn) - Number(a.isOwn) || a.quiet - b.quiet || compare(a.row.project ?? "", b.row.project ?? "") || compare(a.row.session, b.row.session);
+}
+
+/** @param {Row[]} all */
 function ordered(all) {
 	const time = now();
-	return all.map((row) => ({ row, isOwn: Number(isMine(row)), quiet: quietFor(row, time) }))
-		.sort((a, b) => b.isOwn - a.isOwn || a.quiet - b.quiet || compare(a.row.project ?? "", b.row.project ?? "") || compare(a.row.session, b.row.session))
-		.map(({ row }) => row);
+	return all.map((row) => ranked(row, time)).sort(byRank).map(({ row }) => row);
 }
 
-/** @param {Row} row */
-function searchText(row) {
-	let all = searchTexts.get(row);
-	if (all === undefined) {
-		const prompts = row.questions?.map((event) => event?.data?.prompt).filter((prompt) => typeof prompt === "string") ?? [];
-		all = [row.session, nameOf(row), row.label, failureOf(row), row.project, row.fleet, ownerOf(row), row.tool, stateOf(row), ...prompts].join("\n").toLowerCase();
-		searchTexts.set(row, all);
-	}
-	return all;
-}
+/** @param {Row[]} all */
+const endedLast = (all) => all.toSorted((a, b) => Number(a.state === "ended") - Number(b.state === "ended"));
 
-/** Groups rows by project, with the user's own apart. A group stands where its most recent row would. @param {Row[]} all @returns {Group[]} */
+const searchText = perRow((row) => {
+	const prompts = row.questions?.map((event) => event?.data?.prompt).filter((prompt) => typeof prompt === "string") ?? [];
+	return [row.session, nameOf(row), row.label, failureOf(row), row.project, row.fleet, ownerOf(row), row.tool, stateOf(row), ...prompts].join("\n").toLowerCase();
+});
+
+/**
+ * Groups rows by project, with the user's own apart. A group stands where its most recent row would.
+ * Its rows are not sorted, because most groups of a large fleet are not drawn.
+ * @param {Row[]} all @returns {Group[]}
+ */
 function grouped(all) {
-	/** @type {Map<string, Group>} */
-	const groups = new Map();
-	const hasOwn = all.some(isMine);
-	for (const row of ordered(all)) {
-		const { project = "", fleet } = row;
-		const whose = hasOwn && !isMine(row) ? "others" : "";
-		const key = keyOf(project, fleet, whose);
-		const group = groups.get(key) ?? { key, project, title: joined(project || "No project", fleetName(fleet), whose), rows: [] };
+	/** @type {Map<string, {first: Ranked, rows: Row[]}>} */
+	const own = new Map();
+	/** @type {typeof own} */
+	const others = new Map();
+	const time = now();
+	for (const row of all) {
+		const entry = ranked(row, time);
+		const groups = entry.isOwn ? own : others;
+		const key = projectKey(row);
+		const group = groups.get(key);
+		if (!group) {
+			groups.set(key, { first: entry, rows: [row] });
+			continue;
+		}
 		group.rows.push(row);
-		groups.set(key, group);
+		if (byRank(entry, group.first) < 0) group.first = entry;
 	}
-	for (const group of groups.values()) group.rows.sort((a, b) => Number(a.state === "ended") - Number(b.state === "ended"));
-	return [...groups.values()];
+	return [...own.values(), ...others.values()].sort((a, b) => byRank(a.first, b.first)).map(({ first, rows }) => {
+		const { project = "", fleet } = first.row;
+		const whose = own.size > 0 && !first.isOwn ? "others" : "";
+		return { key: keyOf(project, fleet, whose), project, title: joined(project || "No project", fleetName(fleet), whose), rows };
+	});
+}
+
+/** Call it before a redraw changes anything. After a change, the browser would have to lay the page out to answer. */
+export function noteAim() {
+	isAimed = isAimedAt(projects);
 }
 
 /**
@@ -87,10 +111,11 @@ function grouped(all) {
  * @template T @param {HTMLElement} list @param {T[]} items @param {(item: T) => string} key
  */
 function steadied(list, items, key) {
-	if (!projects.contains(list) || !isAimedAt(projects)) return items;
+	if (!isAimed || !projects.contains(list)) return items;
 	const places = new Map(children(list).map((child, i) => [child.dataset.key, i]));
-	const placeOf = (/** @type {T} */ item) => places.get(key(item)) ?? places.size;
-	return items.toSorted((a, b) => placeOf(a) - placeOf(b));
+	return items.map((item) => ({ item, place: places.get(key(item)) ?? places.size }))
+		.sort((a, b) => a.place - b.place)
+		.map(({ item }) => item);
 }
 
 /** @param {Row[]} all @param {string} state */
@@ -110,13 +135,15 @@ export function showFleet() {
 	renderList(projects, "group", groups.slice(0, groupLimit), (group) => group.key, (element, group) => showGroup(element, group, share));
 	find("#groups-more").hidden = groups.length <= groupLimit;
 	setText(find("#groups-more"), `Show more projects (${number(Math.max(groups.length - groupLimit, 0))})`);
-	const days = [...earlierDays(matches, terms.length > 0)].map(([title, members]) => ({ key: title, title, rows: ordered(members) }));
+	const days = [...earlierDays(matches, terms.length > 0)].map(([title, members]) => ({ key: title, title, rows: members }));
 	renderList(find("#days"), "group", days, (day) => day.key, (element, day) => showGroup(element, day, Infinity));
 }
 
 /** @param {Row[]} all */
 function showStates(all) {
-	const tiles = states.map((state) => ({ state, n: countIn(all, state) })).filter(({ state, n }) => n || state === onlyState || !rareStates.includes(state));
+	const counts = Object.fromEntries(states.map((state) => [state, 0]));
+	for (const row of all) counts[stateOf(row)]++;
+	const tiles = states.map((state) => ({ state, n: counts[state] })).filter(({ state, n }) => n || state === onlyState || !rareStates.includes(state));
 	renderList(find("#states"), "state", tiles, (tile) => tile.state, (button, { state, n }) => {
 		setText(find("strong", button), number(n));
 		showState(find(".state", button), state);
@@ -137,7 +164,8 @@ function showGroup(element, group, share) {
 	setText(find("h3", element), group.title);
 	setText(find(".counts", element), joined(count(group.rows.length, "session"), waiting ? `${number(waiting)} waiting` : active && `${number(active)} active`));
 	const list = find("ul", element);
-	renderList(list, "row", steadied(list, group.rows, placeKey).slice(0, limit), placeKey, (item, row) => showRow(item, row, isDay));
+	const inOrder = isDay ? ordered(group.rows) : endedLast(ordered(group.rows));
+	renderList(list, "row", steadied(list, inOrder, placeKey).slice(0, limit), placeKey, (item, row) => showRow(item, row, isDay));
 	const more = find(".more", element);
 	more.hidden = group.rows.length <= limit;
 	setText(more, `Show more (${number(Math.max(group.rows.length - limit, 0))})`);

@@ -8,7 +8,7 @@ import { children, find, renderList, setText } from "./dom.mjs";
 import { outcomeOf } from "./outcome.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { awaitedHere, awaitsOthers, deadlineOf, questions, unlisted } from "./questions.mjs";
-import { awaited, rows } from "./rows.mjs";
+import { askingRows, awaited, rows } from "./rows.mjs";
 import { isAtRest, isHeld, isInReach, isOnScreen } from "./steady.mjs";
 import { placeKey } from "./wire.mjs";
 import { count, joined, number } from "./words.mjs";
@@ -84,15 +84,15 @@ function makeWay() {
 	return next.card;
 }
 
-/** Forgets the closed questions that nobody looks at or aims near. @param {boolean} coversConversation then no pointer holds them */
-function sweep(coversConversation) {
+/** Forgets the closed questions that nobody looks at or aims near. @param {boolean} ignoresAim */
+function sweep(ignoresAim) {
 	const cards = new Map(children(list).map((card) => [card.dataset.key, card]));
 	for (const question of questions.values()) {
 		if (!question.closedAt) continue;
 		const card = cards.get(question.key);
 		const isWatched = question.attempts.length > 0 || (card && isOnScreen(card));
 		if (isWatched && performance.now() - question.closedAt < staysFor(question)) continue;
-		if (card && !coversConversation && isHeld(card)) continue;
+		if (card && !ignoresAim && isHeld(card)) continue;
 		questions.delete(question.key);
 		if (card?.contains(document.activeElement)) {
 			/** @type {HTMLElement} */ (card.nextElementSibling ?? find("#inbox-title")).focus({ preventScroll: true });
@@ -100,9 +100,12 @@ function sweep(coversConversation) {
 	}
 }
 
+/** Keeps closed questions from piling up in a hidden tab. */
+export const forgetClosed = () => sweep(true);
+
 /** @param {(Place & {question?: string}) | undefined} only */
 export function showInbox(only) {
-	sweep(!!only);
+	sweep(!!only); // on a session's page, a closed card covers the conversation
 	const next = makeWay();
 	const key = only && placeKey(only);
 	const all = [...questions.values()].filter(({ row }) => !key || placeKey(row) === key);
@@ -122,13 +125,13 @@ export function showInbox(only) {
 	if (next && next.getBoundingClientRect().top < find("#top").offsetHeight) next.scrollIntoView();
 	else next?.scrollIntoView({ block: "nearest" });
 
-	const sessions = key ? [rows.get(key)] : [...rows.values()];
+	const sessions = key ? [rows.get(key)] : askingRows();
 	const open = sessions.reduce((sum, row) => sum + (row?.open_questions ?? 0), 0);
 	const behind = open - all.filter(({ closedAt }) => !closedAt).length;
 	const live = sessions.reduce((sum, row) => sum + awaited(row), 0);
 	const own = awaitedHere(sessions);
 	setText(find("#inbox-count"), joined(own && count(own, "open question"), live > own && `${number(live - own)} for others`, open > live && `${number(open - live)} stale`));
-	find("#inbox-clear").hidden = awaitedHere([...rows.values()]) > 0 || all.some((question) => rank(question) === 0);
+	find("#inbox-clear").hidden = awaitedHere(askingRows()) > 0 || all.some((question) => rank(question) === 0);
 	find("#inbox-more").hidden = later.size === 0;
 	setText(find("#inbox-more"), `Show more (${number(later.size)})`);
 	const hasBacklog = behind > 0 && sessions.some(unlisted);

@@ -20,11 +20,13 @@ import { capital, causeOf, reasonWords, replyOf, replyTypes } from "./words.mjs"
  */
 
 /** @typedef {{tries: number, dueAt: number, failures?: number, account?: Account}} Lookup */
+/** @typedef {{ask: () => Promise<Account>, drawWithin: number}} Task drawWithin is how long its answer may wait for those of others. */
 
 const maxRequests = 2; // lookups in flight at a time
 const maxLookups = 100;
 const maxTries = 3; // a temporary failure does not count
 const retryAfter = 5000;
+const runDelay = 1000; // a busy fleet ends dozens of runs a second, which share a redraw
 const eventsRead = 8; // a subagent's run may have ended after its parent's
 
 /** The size of a lookup's first read, which mostly has what it needs. */
@@ -32,6 +34,8 @@ export const glanceBytes = 24_000;
 
 /** @type {Map<string, Lookup>} by runKey or pauseKey */
 const lookups = new Map();
+/** @type {Map<Lookup, Task>} those that the last redraw found due and that have not started, in its order */
+const waiting = new Map();
 let requests = 0;
 
 /** Returns a row's last run, unless its agent has gone on. @param {Row} row */
@@ -84,18 +88,30 @@ function lookUp(key, ask) {
 	const lookup = lookups.get(key) ?? { tries: 0, dueAt: 0 };
 	lookups.delete(key); // so that the least recently used one goes first
 	remember(lookups, key, lookup, maxLookups);
-	return advance(lookup, ask);
+	return advance(lookup, { ask, drawWithin: runDelay });
 }
 
-/** Returns what a lookup has found, and asks if that is due. @param {Lookup} lookup @param {() => Promise<Account>} ask */
-export function advance(lookup, ask) {
+/** Returns what a lookup has found, and asks if that is due. @param {Lookup} lookup @param {Task} task */
+export function advance(lookup, task) {
 	const isDue = lookup.tries < maxTries && performance.now() >= lookup.dueAt;
-	if (isDue && requests < maxRequests && relay.live) void fetchAccount(lookup, ask);
+	if (isDue) waiting.set(lookup, task);
+	startWaiting();
 	return lookup.account;
 }
 
-/** @param {Lookup} lookup @param {() => Promise<Account>} ask */
-async function fetchAccount(lookup, ask) {
+/** Call it before each redraw, which asks again for what it still shows. */
+export const dropWaitingLookups = () => waiting.clear();
+
+function startWaiting() {
+	for (const [lookup, task] of waiting) {
+		if (requests >= maxRequests || !relay.live) return;
+		waiting.delete(lookup);
+		void fetchAccount(lookup, task);
+	}
+}
+
+/** @param {Lookup} lookup @param {Task} task */
+async function fetchAccount(lookup, { ask, drawWithin }) {
 	requests++;
 	lookup.dueAt = Infinity;
 	try {
@@ -109,7 +125,8 @@ async function fetchAccount(lookup, ask) {
 		lookup.dueAt = performance.now() + (isTemporary ? waitAfter(error, lookup.failures) : retryAfter * lookup.tries);
 	}
 	requests--;
-	repaint();
+	startWaiting();
+	repaint(requests > 0 ? drawWithin : 0);
 }
 
 /** @param {Row} row @param {AgentEvent[]} events @returns {Account} */

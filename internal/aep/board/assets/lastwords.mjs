@@ -31,7 +31,7 @@ export function showLastWords(card, question) {
 	if (!question.event.run || question.closedAt || question.attempts.length) return; // an answered card keeps its height
 	const lookup = lookups.get(question) ?? { tries: 0, dueAt: 0 };
 	lookups.set(question, lookup);
-	const { reply, lack } = advance(lookup, () => fetchWords(question, lookup)) ?? {};
+	const { reply, lack } = advance(lookup, { ask: () => fetchWords(question, lookup), drawWithin: 0 }) ?? {};
 	markUnread(card, lack === "unread");
 	if (!reply || card.dataset.words === reply) return;
 	card.dataset.words = reply;

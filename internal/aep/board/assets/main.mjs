@@ -8,7 +8,7 @@ import { forgetPause } from "./lastrun.mjs";
 import { connect, disconnect, drop, send, succeeded } from "./link.mjs";
 import { closeOutdated } from "./notices.mjs";
 import { renewNotify } from "./notify.mjs";
-import { drawPage, markLost, navigate, outdatedText } from "./page.mjs";
+import { drawHiddenPage, drawPage, markLost, navigate, outdatedText } from "./page.mjs";
 import { onPaint, paintNow, repaint } from "./paint.mjs";
 import { endingTypes, noteEnding } from "./questions.mjs";
 import { beginSnapshot, endSnapshot, putRow, relay, removeRow, rows } from "./rows.mjs";
@@ -142,10 +142,11 @@ function heardWorker({ data }) {
 }
 
 document.documentElement.dataset.started = ""; // for load.js
-onPaint(drawPage);
+onPaint(drawPage, drawHiddenPage);
 if (navigator.serviceWorker) navigator.serviceWorker.onmessage = heardWorker;
 onSignIn(start);
 addEventListener("hashchange", () => (adoptToken() === "new" ? location.reload() : navigate()));
+document.addEventListener("visibilitychange", () => document.hidden || paintNow());
 setInterval(() => document.hidden || repaint(), 1000); // ages, and closed cards
 const adopted = adoptToken();
 navigate();

@@ -6,15 +6,16 @@ import { showUsage } from "./chart.mjs";
 import { ownAddress } from "./credential.mjs";
 import { find, setText } from "./dom.mjs";
 import { isEarlierOpen } from "./earlier.mjs";
-import { showFleet } from "./fleet.mjs";
+import { noteAim, showFleet } from "./fleet.mjs";
 import { noteEnd } from "./following.mjs";
 import { clock } from "./format.mjs";
 import { follow, past } from "./history.mjs";
-import { showInbox } from "./inbox.mjs";
+import { forgetClosed, showInbox } from "./inbox.mjs";
+import { dropWaitingLookups } from "./lastrun.mjs";
 import { showNotify } from "./notify.mjs";
 import { paintNow } from "./paint.mjs";
 import { awaitedHere, questions, syncQuestions } from "./questions.mjs";
-import { codingTools, isForOthers, relay, rows } from "./rows.mjs";
+import { askingRows, codingTools, isForOthers, relay, rows } from "./rows.mjs";
 import { guardingRuns } from "./runguard.mjs";
 import { showRuns } from "./runs.mjs";
 import { linkedQuestionNote, showSession } from "./session.mjs";
@@ -55,16 +56,33 @@ function currentView() {
 	return rows.size + questions.size > 0 || isEarlierOpen ? "fleet" : "empty";
 }
 
-export function drawPage() {
+/** Brings all that the page derives from its address and its rows up to date. */
+function sync() {
 	const place = addressed(); // its fleet may depend on the rows
 	follow(place);
 	syncQuestions();
 	const view = currentView();
 	if (relay.live || relay.outdated || view === "sign-in") lostAt = 0;
+	dropWaitingLookups();
+	return { place, view };
+}
+
+/** Keeps the title current, and draws neither cards nor sessions. */
+export function drawHiddenPage() {
+	sync();
+	showTitle();
+	forgetClosed();
+	showUnapplied(); // it must see an agent go offline and return
+}
+
+export function drawPage() {
+	const { place, view } = sync();
+	noteAim();
 	const followEnd = noteEnd();
 	guardingRuns(() => steadily(() => {
 		document.body.dataset.view = view;
 		document.documentElement.classList.toggle("wall", relay.loaded && !relay.mayControl && !relay.open);
+		showTitle();
 		showStatus(view);
 		for (const id of sections) find(`#${id}`).hidden = !views[view].includes(id);
 		find("#open-relay").hidden = !relay.open || view === "sign-in";
@@ -87,15 +105,28 @@ export function drawPage() {
 	}));
 }
 
+function connectionState() {
+	if (relay.live) return "live";
+	if (relay.outdated) return "outdated";
+	return lostAt ? "lost" : "connecting";
+}
+
+function connectionText() {
+	const words = { live: relay.mayControl ? "Live" : "Live · view only", outdated: "Out of date", lost: "Disconnected", connecting: "Connecting" };
+	return words[connectionState()];
+}
+
+function showTitle() {
+	const open = awaitedHere(askingRows());
+	document.title = `${open && relay.live ? `(${open}) ` : ""}${lostAt || relay.outdated ? `${connectionText()} · ` : ""}Sluice`;
+}
+
 /** @param {string} view */
 function showStatus(view) {
-	const connection = relay.live ? "live" : relay.outdated ? "outdated" : lostAt ? "lost" : "connecting";
-	const open = awaitedHere([...rows.values()]);
-	const words = { live: relay.mayControl ? "Live" : "Live · view only", outdated: "Out of date", lost: "Disconnected", connecting: "Connecting" };
+	const open = awaitedHere(askingRows());
 	const what = relay.loaded ? `Connection lost at ${clock(lostAt)}. What you see is out of date.` : "The relay cannot be reached.";
-	document.body.dataset.connection = connection;
-	document.title = `${open && relay.live ? `(${open}) ` : ""}${lostAt || relay.outdated ? `${words[connection]} · ` : ""}Sluice`;
-	setText(find("#status"), view === "sign-in" ? "" : words[connection]);
+	document.body.dataset.connection = connectionState();
+	setText(find("#status"), view === "sign-in" ? "" : connectionText());
 	find("#account").hidden = view === "sign-in" || !relay.loaded || relay.open;
 	setText(find("#account span"), relay.name ? "Signed in as " : "Signed in with a ");
 	setText(find("#account bdi"), relay.name || "plain token");
@@ -117,7 +148,7 @@ function offlineText() {
 
 /** Writes what stands in place of questions. A run that has ended waits for a person too. */
 function showNoQuestions() {
-	const open = awaitedHere([...rows.values()]);
+	const open = awaitedHere(askingRows());
 	const offline = offlineText();
 	const none = offline || (find("#runs").hidden ? "Nobody is waiting for you." : "No questions for you.");
 	find("#inbox-clear").classList.toggle("offline", offline !== "");

@@ -3,12 +3,14 @@
 import { find, setText } from "./dom.mjs";
 
 let draw = () => {};
+let drawHidden = () => {};
 let timer = 0;
 let due = Infinity;
 
-/** @param {() => void} drawPage */
-export function onPaint(drawPage) {
+/** @param {() => void} drawPage @param {() => void} drawHiddenPage takes its place while nobody can see the page */
+export function onPaint(drawPage, drawHiddenPage) {
 	draw = drawPage;
+	drawHidden = drawHiddenPage;
 }
 
 /**
@@ -19,10 +21,16 @@ export function repaint(within = 0) {
 	if (performance.now() + within >= due) return;
 	due = performance.now() + within;
 	clearTimeout(timer);
-	timer = window.setTimeout(paintNow, within);
+	timer = window.setTimeout(paintDue, within);
 }
 
-/** Redraws before it returns, so that the caller can move the focus. */
+function paintDue() {
+	due = Infinity;
+	if (document.hidden) drawHidden();
+	else draw();
+}
+
+/** Redraws before it returns, even in a hidden tab, so that the caller can move the focus. */
 export function paintNow() {
 	clearTimeout(timer);
 	due = Infinity;

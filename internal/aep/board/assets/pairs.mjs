@@ -2,7 +2,7 @@
 // shows its two sessions as one, and counts their usage once (R1246), unless the
 // OpenTelemetry session has another owner.
 
-import { rows } from "./rows.mjs";
+import { perChange, rows } from "./rows.mjs";
 import { onlyReports, placeKey, reportedSuffix } from "./wire.mjs";
 
 /** @import {Row, Usage} from "./wire.mjs" */
@@ -33,12 +33,19 @@ function usageOf({ usage: own = {} }, parts, { usage: reported = {} }) {
 	return { input_tokens: sum("input_tokens", parts), output_tokens: sum("output_tokens", parts), cost, currency };
 }
 
-/** Returns the rows to show, by placeKey. @returns {Map<string, Row>} */
-export function listed(all = rows) {
-	if (![...all.values()].some((row) => onlyReports(row.session))) return all;
+/** Returns the current rows to show, by placeKey. */
+export const listed = perChange(() => paired(rows));
+
+/** Returns the rows with each pair as one. @param {Map<string, Row>} all by placeKey @returns {Map<string, Row>} */
+export function paired(all) {
+	const reported = [...all.values()].filter((row) => onlyReports(row.session));
+	if (reported.length === 0) return all;
+	const ids = new Set(reported.map(({ session }) => session.slice(0, -reportedSuffix.length)));
 	/** @type {Map<Row, {row: Row, part: number}[]>} */
 	const byOTelRow = new Map();
 	for (const row of all.values()) {
+		const mayBePaired = ids.has(row.session) || row.session.includes("."); // saves making a key for most rows
+		if (!mayBePaired) continue;
 		const [otel, part] = otelRowOf(row, all);
 		if (!otel || onlyReports(row.session) || (otel.owner && otel.owner !== row.owner)) continue;
 		byOTelRow.set(otel, [...byOTelRow.get(otel) ?? [], { row, part }]);

@@ -8,7 +8,7 @@ import { differ, headingOf, inConflict } from "./consent.mjs";
 import { announce, repaint } from "./paint.mjs";
 import { readPrompt } from "./prompt.mjs";
 import { persistently } from "./retry.mjs";
-import { awaited, ceiling, hasNamesake, isForOthers, now, rows } from "./rows.mjs";
+import { askingRows, awaited, ceiling, hasNamesake, isForOthers, now, rows } from "./rows.mjs";
 import { eventKey, keyOf, placeKey, remember, text } from "./wire.mjs";
 import { count } from "./words.mjs";
 
@@ -94,7 +94,7 @@ export function syncQuestions() {
 	const listed = new Set();
 	/** @type {Question[]} */
 	const fresh = [];
-	for (const row of rows.values()) {
+	for (const row of askingRows()) {
 		for (const event of row.questions ?? []) {
 			if (!event) continue;
 			const key = questionKey(row, event);

@@ -15,6 +15,8 @@ const maxWholeTable = 1000; // characters; a table that is cut loses its header
 const maxIndent = 8; // spaces
 /** @type {Block} */
 const omission = { kind: "paragraph", text: "…", depth: 0, mark: "" };
+/** @type {WeakMap<HTMLElement, Block[]>} the blocks that each element shows */
+const drawn = new WeakMap();
 
 /** Unlike a plan, a reply keeps the invisible parts of its emoji. @param {string} text */
 const asIs = (text) => [text];
@@ -58,13 +60,19 @@ function blockElement({ kind, text, depth, mark }) {
 /** @param {string} reply */
 const blocksOf = (reply) => readBlocks(reply.trim().replaceAll("\t", "    ").split(/\r?\n/).map(visible).join("\n"));
 
-/** Keeps the blocks that are unchanged, so that a selection survives while a reply grows. @param {HTMLElement} body @param {Block[]} blocks */
+/** @param {Block} a @param {Block} b */
+const isSame = (a, b) => a.kind === b.kind && a.text === b.text && a.depth === b.depth && a.mark === b.mark;
+
+/** Builds only the blocks that have changed, so a selection also survives while a reply grows. @param {HTMLElement} body @param {Block[]} blocks */
 function showBlocks(body, blocks) {
 	const shown = [...body.childNodes];
+	const before = drawn.get(body) ?? [];
+	drawn.set(body, blocks);
 	for (const [i, block] of blocks.entries()) {
+		if (i < before.length && isSame(before[i], block)) continue;
 		const made = tableElement(block, asIs) ?? blockElement(block);
 		if (i >= shown.length) body.append(made);
-		else if (!shown[i].isEqualNode(made)) shown[i].replaceWith(made);
+		else shown[i].replaceWith(made);
 	}
 	for (const node of shown.slice(blocks.length)) node.remove();
 }

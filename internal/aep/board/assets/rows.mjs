@@ -9,6 +9,7 @@ import { onlyReports, placeKey } from "./wire.mjs";
 export let rows = new Map();
 /** @type {Map<string, Row> | undefined} */
 let arriving;
+let changeCount = 0; // of rows
 let arrivingOutdated = "";
 /** @type {string | undefined} the capture ceiling at which the rows were sent (R2504) */
 export let ceiling;
@@ -38,6 +39,7 @@ export function beginSnapshot(snapshot) {
 
 export function endSnapshot() {
 	rows = arriving ?? rows;
+	changeCount++;
 	arriving = undefined;
 	ceiling = arrivingCeiling;
 	relay.loaded = true;
@@ -46,10 +48,49 @@ export function endSnapshot() {
 }
 
 /** @param {Row} row */
-export const putRow = (row) => (arriving ?? rows).set(placeKey(row), row);
+export function putRow(row) {
+	(arriving ?? rows).set(placeKey(row), row);
+	changeCount++;
+}
 
 /** @param {Place} place */
-export const removeRow = (place) => (arriving ?? rows).delete(placeKey(place));
+export function removeRow(place) {
+	(arriving ?? rows).delete(placeKey(place));
+	changeCount++;
+}
+
+/**
+ * Returns a function that keeps its result until a row changes.
+ * @template T @param {() => T} compute depends only on the rows @returns {() => T}
+ */
+export function perChange(compute) {
+	/** @type {{at: number, value: T} | undefined} */
+	let kept;
+	return () => {
+		if (kept?.at !== changeCount) kept = { at: changeCount, value: compute() };
+		return kept.value;
+	};
+}
+
+/**
+ * Returns a function that computes its result once for each row. A change replaces a row, and never modifies it.
+ * @template T @param {(row: Row) => T} compute depends only on the row @returns {(row: Row) => T}
+ */
+export function perRow(compute) {
+	/** @type {WeakMap<Row, T>} */
+	const kept = new WeakMap();
+	return (row) => {
+		let value = kept.get(row);
+		if (value === undefined) {
+			value = compute(row);
+			kept.set(row, value);
+		}
+		return value;
+	};
+}
+
+/** Returns the rows that have open questions. */
+export const askingRows = perChange(() => [...rows.values()].filter((row) => row.open_questions));
 
 /** Reports whether another fleet has a session of this name. Events do not name their fleet. @param {Place} place */
 export const hasNamesake = ({ session, fleet }) => [...rows.values()].some((row) => row.session === session && row.fleet !== fleet);

@@ -11,7 +11,7 @@ import { accountOf, hasFailed, lastRun, pauseKey, pauseOf, runKey } from "./last
 import { nameOf } from "./names.mjs";
 import { paintNow } from "./paint.mjs";
 import { showReply } from "./reply.mjs";
-import { codingTools, isForOthers, isMine, relay } from "./rows.mjs";
+import { codingTools, isForOthers, isMine, perRow, relay } from "./rows.mjs";
 import { isAiming } from "./runguard.mjs";
 import { progressOf, sayType } from "./steer.mjs";
 import { listed } from "./pairs.mjs";
@@ -45,16 +45,15 @@ const boxOf = (card) => /** @type {HTMLTextAreaElement} */ (find("textarea", car
 /** A subagent reports to its parent, and OpenTelemetry has no replies. @param {Row} row */
 function needsPerson(row) {
 	const isNews = hasFailed(row) || (lastRun(row)?.outcome === "finished" && !onlyReports(row.session));
-	return isNews && !row.parent && !isCleared(runKey(row));
+	return isNews && !row.parent && !isCleared(row);
 }
 
-/** @param {Row} row */
-const endedAt = (row) => Date.parse(row.last_run?.time ?? "") || 0;
+const endedAt = perRow((row) => Date.parse(row.last_run?.time ?? "") || 0);
 
 /** Reports whether the user's session is paused or stopped. Only its events say by whom. @param {Row} row */
 function isInterrupted(row) {
 	if (isForOthers(row)) return false;
-	return row.paused || (lastRun(row)?.outcome === "cancelled" && !row.parent && !isCleared(runKey(row)));
+	return row.paused || (lastRun(row)?.outcome === "cancelled" && !row.parent && !isCleared(row));
 }
 
 /** @param {Row} row */
@@ -82,7 +81,10 @@ function rank(row) {
 
 /** Returns the rows that may belong in the inbox, in order. */
 function ranked() {
-	return [...listed().values()].filter((row) => needsPerson(row) || isInterrupted(row)).sort((a, b) => rank(a) - rank(b) || endedAt(b) - endedAt(a));
+	return [...listed().values()].filter((row) => needsPerson(row) || isInterrupted(row))
+		.map((row) => ({ row, rank: rank(row), time: endedAt(row) }))
+		.sort((a, b) => a.rank - b.rank || b.time - a.time)
+		.map(({ row }) => row);
 }
 
 /** Returns the rows that belong in the inbox, in order. */
@@ -90,7 +92,8 @@ function candidates() {
 	const all = ranked();
 	const byTeammates = all.filter(isInterrupted).slice(0, maxRuns).filter((row) => storyOf(row)?.by);
 	// A pause that is the user's own leaves the run before it in the inbox.
-	return all.filter((row) => byTeammates.includes(row) || needsPerson(row)).map((row) => (byTeammates.includes(row) ? row : { ...row, paused: false }));
+	return all.filter((row) => byTeammates.includes(row) || needsPerson(row))
+		.map((row) => (!row.paused || byTeammates.includes(row) ? row : { ...row, paused: false }));
 }
 
 /** A run appears only with its account, so that its card does not grow. One with a draft stays. @param {Row[]} newest */

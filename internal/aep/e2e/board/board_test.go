@@ -178,6 +178,12 @@ func TestBoard(t *testing.T) {
 	run("debugEventsAreHidden", access)            // R4363
 	run("stopSparesTheNextRun", access)            // R4366
 
+	run("aBusyFleetIsDrawnSparingly", access)
+	run("aHiddenTabOnlyCounts", access)
+	run("aPieceBuildsOneBlock", access)
+	run("aLargeFleetIsSearchedInPlace", access) // R2871
+	run("aLongHeadingKeepsItsFleet", access, plain)
+
 	if slow.On() { // these need many events or long waits
 		run("clearAllEmptiesALargeInbox", access, "SLUICE_HISTORY=1GiB")
 		run("aLongPageCostsNoMore", access)                                   // R3704

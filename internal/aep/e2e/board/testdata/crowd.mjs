@@ -77,6 +77,14 @@ function isWhole(scope, text) {
 	return true;
 }
 
+export async function aLongHeadingKeepsItsFleet() {
+	const agent = await connect();
+	agent.start("s1", { sluiceproject: "customer-notifications-delivery-service" });
+	await agent.flush();
+	const page = await openBoard("token=secret-all", { width: 360 });
+	assert(await page.locator("#groups h3").evaluate(isWhole, "fleet blue"));
+}
+
 /** @param {import("playwright-core").Locator} element */
 const heightOf = (element) => element.evaluate((box) => Math.round(box.getBoundingClientRect().height));
 

@@ -23,9 +23,10 @@ import { closeTabs, describeTabs, problems } from "./tab.mjs";
 import * as trust from "./trust.mjs";
 import * as upgrade from "./upgrade.mjs";
 import * as usage from "./usage.mjs";
+import * as work from "./work.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...calls, ...cards, ...chat, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...paging, ...pieces, ...reported, ...runs, ...slow, ...trust, ...upgrade, ...usage };
+const scenarios = { ...access, ...calls, ...cards, ...chat, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...lastwords, ...mine, ...notify, ...paging, ...pieces, ...reported, ...runs, ...slow, ...trust, ...upgrade, ...usage, ...work };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {

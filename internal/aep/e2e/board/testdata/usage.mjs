@@ -65,7 +65,10 @@ export async function usageIsCharted() {
 	await skipMinute();
 	for (const sessions of [5, 6]) {
 		spend("shop", markup);
-		await awaitText(page.locator("#fleet-count"), `${sessions} sessions`);
+		await until(async () => {
+			await page.evaluate(() => dispatchEvent(new Event("hashchange"))); // draws even a hidden tab
+			return (await page.locator("#fleet-count").innerText()) === `${sessions} sessions`;
+		});
 	}
 	assert.deepEqual(asked, ["30d", "30d"]);
 	await hide(false);
