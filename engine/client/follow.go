@@ -120,9 +120,6 @@ func (f *follower) opens(header http.Header, b block) (bool, error) {
 	return true, nil
 }
 
-// drained has nothing to do, because each block is an item of its own.
-func (f *follower) drained() error { return nil }
-
 func (f *follower) deliver(b block) error {
 	f.cursor = cmp.Or(b.id, f.cursor)
 	item := Item{Cursor: f.cursor}

@@ -17,6 +17,11 @@ const (
 	eventStream = "text/event-stream"
 	// streamSilence is three heartbeats of a relay that has confirmed no shorter one (R274).
 	streamSilence = 75 * time.Second
+
+	// Nothing tells whether more has arrived than a read returns. So a consumer with news
+	// reads on until the stream is quiet for gatherPause, or for longestGather in all.
+	gatherPause   = 5 * time.Millisecond
+	longestGather = time.Second
 )
 
 // consumer is the part of reading a stream in which Follow and Watch differ.
@@ -27,8 +32,16 @@ type consumer interface {
 	opens(header http.Header, b block) (bool, error)
 	// deliver takes each block from that one on.
 	deliver(b block) error
-	// drained is called when all that was read is delivered, before the next read.
-	drained() error
+}
+
+// gatherer is a consumer that yields many blocks as one item.
+type gatherer interface {
+	// hasNews reports whether there is something to yield.
+	hasNews() bool
+	// yieldNews is called only if there is.
+	yieldNews() error
+	// interrupted is called after each failure that another attempt follows.
+	interrupted() error
 }
 
 // unsupportedError says what a relay is too old for.
@@ -87,6 +100,9 @@ func (c *Client) read(caller context.Context, to consumer) error {
 		if s.isNews {
 			c.problems.report(c.relay.explain(err))
 		}
+		if g, ok := to.(gatherer); ok && g.interrupted() != nil {
+			return nil
+		}
 		outage = err
 		s.pause(ctx, err)
 	}
@@ -115,7 +131,8 @@ func (s *streams) stream(ctx context.Context) error {
 	go watchClock(ctx, func() { cancel(errJump) })
 	var retry time.Duration
 	isOpen := false
-	reader := &drainingReader{ctx: ctx, source: body, consumer: s.consumer}
+	reader := &gatheringReader{ctx: ctx, source: body}
+	reader.gatherer, _ = s.consumer.(gatherer)
 	err = readStream(response.Header, reader, func(b block) (err error) {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -139,23 +156,63 @@ func (s *streams) stream(ctx context.Context) error {
 	return &retryError{err, retry}
 }
 
-// drainingReader tells a consumer when its reader has used up a read, even the last.
-type drainingReader struct {
+// gatheringReader lets a gatherer yield when it has all that has arrived, even at the end.
+type gatheringReader struct {
 	ctx      context.Context
 	source   io.Reader
-	consumer consumer
-	err      error // of the source, held back until its last bytes are delivered
-	stopped  error // of the consumer
+	gatherer gatherer  // nil if each block is an item of its own
+	due      time.Time // of the news, whatever else arrives; zero if there has been none
+	err      error     // of the source, held back until its last bytes are delivered
+	stopped  error     // of the gatherer
 }
 
-func (r *drainingReader) Read(p []byte) (n int, err error) {
+func (r *gatheringReader) Read(p []byte) (n int, err error) {
 	if err := r.ctx.Err(); err != nil {
 		return 0, err
 	}
-	r.stopped = r.consumer.drained()
+	if r.gatherer != nil && r.gatherer.hasNews() {
+		if r.due.IsZero() {
+			r.due = time.Now().Add(longestGather)
+		}
+		if r.err == nil && time.Now().Before(r.due) {
+			return r.readOrYield(p)
+		}
+		r.yield()
+	}
 	if err := cmp.Or(r.stopped, r.err); err != nil {
 		return 0, err
 	}
 	n, r.err = r.source.Read(p)
 	return n, nil
+}
+
+// readOrYield yields if a read takes longer than gatherPause. The read goes on meanwhile.
+func (r *gatheringReader) readOrYield(p []byte) (int, error) {
+	var err error
+	buffer := make([]byte, min(len(p), transport.MaxTimedReadBytes)) // the read may outlast p
+	done := make(chan int, 1)
+	go func() {
+		var n int
+		n, err = r.source.Read(buffer)
+		done <- n
+	}()
+	var n int
+	select {
+	case n = <-done:
+	case <-time.After(gatherPause):
+		if len(done) == 0 && r.ctx.Err() == nil {
+			r.yield()
+		}
+		if r.stopped != nil {
+			return 0, r.stopped
+		}
+		n = <-done
+	}
+	r.err = err
+	return copy(p, buffer[:n]), nil
+}
+
+func (r *gatheringReader) yield() {
+	r.due = time.Time{}
+	r.stopped = r.gatherer.yieldNews()
 }

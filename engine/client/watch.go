@@ -17,6 +17,9 @@ var rowAttributes = []string{"state", "agent", "project", "host", "person"}
 
 const errCannotWatch = unsupportedError("the relay is too old to watch sessions")
 
+// lostConnection is the Outdated of an outage.
+const lostConnection = "the connection to the relay is lost"
+
 // WatchOptions selects what [Client.Watch] reads.
 type WatchOptions struct {
 	// Filter has a string, or a list of strings, for any of "state", "agent", "project",
@@ -43,8 +46,9 @@ type Update struct {
 }
 
 // Watch yields the rows of the selected sessions, first all and then after each change.
-// It starts to read when the loop does, and reads only as fast as the loop runs. After
-// an outage the relay sends a new snapshot, and the old rows stay until that is complete.
+// It starts to read when the loop does. An update has all that has arrived, so a slow loop
+// skips states. If a reconnect fails, it yields the old rows once, with Outdated set. They
+// stay until the relay's next snapshot is complete.
 //
 // It reconnects, fails and ends like [Client.Follow]. If the relay is too old to watch,
 // the error has [KindRefused] and the reason "unsupported".
@@ -101,6 +105,9 @@ type watcher struct {
 	rows     map[RowKey]json.RawMessage
 	outdated string
 
+	isCurrent bool // the rows are from a snapshot, and no outage is known
+	hasWorked bool // this connection has completed a snapshot
+
 	// Since the last update. The relay's rows and the caller's bound the map.
 	touched   map[RowKey]change
 	isRenewed bool // a snapshot has ended
@@ -121,6 +128,7 @@ func newWatcher(query url.Values, yield func(Update, error) bool) *watcher {
 }
 
 func (w *watcher) request(ctx context.Context, r *relay, query url.Values) (*http.Response, error) {
+	w.hasWorked = false
 	maps.Copy(query, w.query)
 	response, err := r.get(ctx, "/sessions", query, eventStream)
 	e, isStatus := errors.AsType[*statusError](err)
@@ -170,6 +178,8 @@ func (w *watcher) endSnapshot() {
 	}
 	w.outdated = w.comingOutdated
 	w.isRenewed = true
+	w.isCurrent = true
+	w.hasWorked = true
 }
 
 func (w *watcher) set(key RowKey, row json.RawMessage) {
@@ -203,12 +213,21 @@ func (w *watcher) wasYielded(key RowKey) bool {
 	return w.rows[key] != nil
 }
 
-// drained yields what has changed, unless a snapshot is under way.
-func (w *watcher) drained() error {
-	hasNews := len(w.touched) > 0 || w.isRenewed
-	if !hasNews || w.coming != nil {
+// interrupted reports an outage at its first failed reconnect.
+func (w *watcher) interrupted() error {
+	if w.hasWorked || !w.isCurrent {
 		return nil
 	}
+	w.isCurrent = false
+	w.coming = nil
+	w.outdated = lostConnection
+	return w.yieldNews()
+}
+
+// hasNews is false while a snapshot is under way.
+func (w *watcher) hasNews() bool { return w.coming == nil && (len(w.touched) > 0 || w.isRenewed) }
+
+func (w *watcher) yieldNews() error {
 	u := Update{Rows: w.rows, Outdated: w.outdated}
 	for key, c := range w.touched {
 		if c.last != nil {

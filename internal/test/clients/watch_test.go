@@ -2,6 +2,7 @@ package clients
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -151,7 +152,11 @@ func TestAWatchKeepsTheRowsOverARestart(t *testing.T) {
 		alice.do("flush", nil)
 		team.stop()
 		team.start()
-		if u := w.take(w.read()); len(u.Changed) != 2 || len(u.Removed) != 0 {
+		u := w.take(w.read())
+		if u.Outdated == lostConnection { // a client may reconnect before its caller asks
+			u = w.take(w.read())
+		}
+		if len(u.Changed) != 2 || len(u.Removed) != 0 {
 			t.Errorf("a restart yields %v", u)
 		}
 		alice.emit("a", "session.ended")
@@ -243,6 +248,9 @@ func (s *stage) serveStream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
+	// A write to a client that has stopped reading must not outlast the test.
+	stop := context.AfterFunc(s.t.Context(), func() { _ = http.NewResponseController(w).SetWriteDeadline(time.Now()) })
+	defer stop()
 	send := func(text string) {
 		_, _ = fmt.Fprint(w, text) // the test notices what is missing
 		w.(http.Flusher).Flush()
@@ -311,6 +319,8 @@ func (s *stage) accept() chan<- []string {
 const (
 	snapshot    = `{"type":"snapshot","now":"2026-01-02T03:04:05.000Z","may":["observe"]}`
 	snapshotEnd = `{"type":"snapshot.end"}`
+
+	lostConnection = "the connection to the relay is lost"
 )
 
 func rowFrame(session, state string) string {
@@ -401,6 +411,86 @@ func TestAWatchYieldsWhatAReadHasChanged(t *testing.T) {
 }
 
 // R4760
+func TestASlowWatchGetsAllThatHasArrived(t *testing.T) {
+	forEachWatcher(t, func(t *testing.T, _ *team, w *watcher) {
+		s := w.startStage(nil)
+		reading := w.read()
+		relay := s.accept()
+		relay <- []string{snapshot, snapshotEnd}
+		w.take(reading)
+
+		// A starved machine can pause any transfer, so one round of several must do.
+		const frames, rounds = 1000, 20
+		padding := strings.Repeat("x", 500)
+		for round := range rounds {
+			states := make([]string, frames)
+			for i := range states {
+				states[i] = fmt.Sprintf(`{"type":"row","session":"a","state":"%d.%d","title":%q}`, round, i+1, padding)
+			}
+			relay <- states
+			last := fmt.Sprintf("a=%d.%d", round, frames)
+			if listed(w.take(w.read()).Rows) == " "+last {
+				return
+			}
+			w.until(last)
+		}
+		t.Errorf("half a megabyte of rows never comes as one update")
+	})
+}
+
+// R4760
+func TestAWatchYieldsAlthoughItsStreamNeverPauses(t *testing.T) {
+	forEachWatcher(t, func(t *testing.T, _ *team, w *watcher) {
+		s := w.startStage(nil)
+		reading := w.read()
+		relay := s.accept()
+		relay <- []string{snapshot, snapshotEnd}
+		w.take(reading)
+		reading = w.read()
+		frames := slices.Repeat([]string{rowFrame("a", "idle")}, 100)
+		go func() {
+			for {
+				select {
+				case relay <- frames:
+				case <-t.Context().Done():
+					return
+				}
+			}
+		}()
+		w.want(reading, "rows a=idle; changed a=idle; removed")
+	})
+}
+
+// R4760
+func TestAWatchReportsEachOutageOnce(t *testing.T) {
+	forEachWatcher(t, func(t *testing.T, _ *team, w *watcher) {
+		s := w.startStage(nil)
+		breakOff := func() {
+			relay := s.accept()
+			relay <- []string{snapshot, rowFrame("unfinished", "idle")}
+			close(relay)
+		}
+		reading := w.read()
+		breakOff() // there are no old rows yet
+		for _, own := range []string{"", "the relay cannot store events"} {
+			relay := s.accept()
+			relay <- []string{fmt.Sprintf(`{"type":"snapshot","outdated":%q}`, own), rowFrame("a", "idle"), snapshotEnd}
+			current := w.want(reading, "rows a=idle; changed a=idle; removed")
+
+			reading = w.read()
+			close(relay)
+			breakOff()
+			old := w.want(reading, "rows a=idle; changed; removed")
+			if current.Outdated != own || old.Outdated != lostConnection {
+				t.Errorf("outdated is %q, and in the outage %q", current.Outdated, old.Outdated)
+			}
+			reading = w.read()
+			breakOff()
+		}
+	})
+}
+
+// R4760
 func TestARelayThatCannotWatchIsRefusedOnlyAtFirst(t *testing.T) {
 	forEachWatcher(t, func(t *testing.T, _ *team, w *watcher) {
 		if w.transport == "websocket" {
@@ -422,7 +512,9 @@ func TestARelayThatCannotWatchIsRefusedOnlyAtFirst(t *testing.T) {
 		before := s.ignored.Load()
 		reading = w.read()
 		close(relay)
-		poll.Until(t, "the watch that has worked retries", func() bool { return s.ignored.Load() > before })
+		w.want(reading, "rows a=idle; changed; removed")
+		reading = w.read()
+		poll.Until(t, "the watch that has worked retries", func() bool { return s.ignored.Load() > before+1 })
 		s.cannotWatch.Store(false)
 		s.accept() <- []string{snapshot, rowFrame("b", "idle"), snapshotEnd}
 		w.want(reading, "rows b=idle; changed b=idle; removed a=idle")

@@ -1,5 +1,8 @@
 """Watches the rows of sessions (R4760)."""
 
+import asyncio
+import math
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -14,6 +17,13 @@ from ._stream import Block, Stream
 
 _ATTRIBUTES = ("state", "agent", "project", "host", "person")  # R1122
 
+# Nothing tells whether more has arrived than a read returns. So a watch with news
+# reads on until the stream pauses, or for so long in all.
+_PAUSE_SECONDS = 0.005
+_LONGEST_GATHER_SECONDS = 1
+
+_OUTAGE: Block = {b"outage": b""}  # no stream has such a block
+
 RowFilter = Mapping[str, str | Sequence[str]]
 _Key = tuple[str, str]
 
@@ -23,8 +33,8 @@ class Update:
     """The current rows by (fleet, session), and what has changed since the last update.
 
     rows is the watch's own dictionary, which the next read changes. Its fleet is ""
-    where the relay names none. outdated is the relay's reason why rows may be old or
-    missing, or "".
+    where the relay names none. outdated says why rows may be old or missing, as in an
+    outage, or is "".
     """
 
     rows: dict[tuple[str, str], dict[str, Any]]
@@ -37,6 +47,8 @@ class Table:
     """Applies a watch's frames (R1121). No I/O."""
 
     def __init__(self) -> None:
+        self.is_current = False  # a snapshot has ended, and no outage is known
+        self.has_worked = False  # this connection has completed a snapshot
         self._rows: dict[_Key, Event] = {}
         self._outdated = ""
         self._snapshot: dict[_Key, Event] | None = None  # an unfinished one
@@ -44,7 +56,7 @@ class Table:
         self._changed: dict[_Key, Event] = {}
         self._removed: dict[_Key, Event] = {}
         self._added: set[_Key] = set()  # those of _changed that the caller lacks
-        self._has_snapshot = False
+        self._is_renewed = False
 
     def apply(self, frame: Event) -> None:
         type = frame.get("type")
@@ -64,17 +76,27 @@ class Table:
         elif type == "snapshot.end":
             self._replace_all(self._snapshot)
 
+    def begin_outage(self) -> None:
+        self.is_current = False
+        self._snapshot = None
+        self._outdated = "the connection to the relay is lost"
+        self._is_renewed = True
+
+    def has_news(self) -> bool:
+        """Reports whether an update is possible, which it is not within a snapshot."""
+        has_changed = bool(self._is_renewed or self._changed or self._removed)
+        return has_changed and self._snapshot is None
+
     def update(self) -> Update | None:
-        """Returns what has changed since the last update, but not within a snapshot."""
-        has_news = self._has_snapshot or self._changed or self._removed
-        if self._snapshot is not None or not has_news:
+        """Returns what has changed since the last update."""
+        if not self.has_news():
             return None
         changed = list(self._changed.values())
         removed = list(self._removed.values())
         self._changed.clear()
         self._removed.clear()
         self._added.clear()
-        self._has_snapshot = False
+        self._is_renewed = False
         return Update(self._rows, changed, removed, self._outdated)
 
     def _replace_all(self, rows: dict[_Key, Event]) -> None:
@@ -83,7 +105,9 @@ class Table:
         for key, row in rows.items():
             self._put(key, row)
         self._snapshot = None
-        self._has_snapshot = True
+        self._is_renewed = True
+        self.is_current = True
+        self.has_worked = True
 
     def _put(self, key: _Key, row: Event) -> None:
         if key in self._removed:
@@ -108,11 +132,13 @@ class Watcher(Reader[Update]):
     def __init__(self, relay: Relay, filter: RowFilter | None) -> None:
         super().__init__(relay)
         self._table = Table()
+        self._due = math.inf  # of the news, whatever else arrives
         self._query = [("watch", "1"), ("heartbeat_ms", str(relay.heartbeat_ms))]
         if filter is not None:
             self._query += _parameters(filter)
 
     def _target(self) -> str:
+        self._table.has_worked = False
         return "/sessions?" + urlencode(self._query, errors="replace")
 
     async def _begin(self, body: Body, stream: Stream) -> list[Block]:
@@ -126,10 +152,38 @@ class Watcher(Reader[Update]):
                 if _frame_in(block).get("type") == "snapshot":
                     return blocks[at:]
 
+    def _interrupted(self) -> None:
+        """Leaves an outage for the caller, because only a read may change the table."""
+        if self._table.is_current and not self._table.has_worked and not self._ready:
+            self._ready.append(_OUTAGE)
+            self._changed.notify()
+
     def _take(self) -> Update | None:
         while self._ready:
-            self._table.apply(_frame_in(self._ready.popleft()))
+            block = self._ready.popleft()
+            if block is _OUTAGE:
+                self._table.begin_outage()
+            else:
+                self._table.apply(_frame_in(block))
+        if not self._table.has_news():
+            return None
+        self._due = min(self._due, time.monotonic() + _LONGEST_GATHER_SECONDS)
+        if self._stream and time.monotonic() < self._due:
+            return None
+        self._due = math.inf
         return self._table.update()
+
+    async def _fill(self) -> None:
+        if not self._table.has_news():
+            return await super()._fill()
+        # A timeout around the read would cancel it although a busy loop has its bytes.
+        reading = asyncio.ensure_future(super()._fill())
+        try:
+            await asyncio.wait([reading], timeout=_PAUSE_SECONDS)
+        finally:
+            if reading.cancel():
+                self._due = 0
+                await asyncio.wait([reading])  # a stream allows one read at a time
 
 
 def _frame_in(block: Block) -> Event:
