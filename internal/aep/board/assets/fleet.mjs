@@ -15,7 +15,7 @@ import { keyOf, placeKey } from "./wire.mjs";
 import { age, capital, count, fleetName, joined, number, ownerOf } from "./words.mjs";
 
 /** @import {Row} from "./wire.mjs" */
-/** @typedef {{key: string, project?: string, title: string, rows: Row[]}} Group Those of a project, or of an earlier day. */
+/** @typedef {{key: string, project?: string, title: string, whose?: string, rows: Row[]}} Group Those of a project, or of an earlier day. */
 /** @typedef {{row: Row, isOwn: boolean, quiet: number}} Ranked A row, with what decides its place. */
 
 const states = ["waiting", "active", "idle", "paused", "stale", "silent", "ended"];
@@ -96,8 +96,8 @@ function grouped(all) {
 	}
 	return [...own.values(), ...others.values()].sort((a, b) => byRank(a.first, b.first)).map(({ first, rows }) => {
 		const { project = "", fleet } = first.row;
-		const whose = own.size > 0 && !first.isOwn ? "others" : "";
-		return { key: keyOf(project, fleet, whose), project, title: joined(project || "No project", fleetName(fleet), whose), rows };
+		const people = own.size > 0 && !first.isOwn ? "others" : "";
+		return { key: keyOf(project, fleet, people), project, title: project || "No project", whose: joined(fleetName(fleet), people), rows };
 	});
 }
 
@@ -161,7 +161,8 @@ function showGroup(element, group, share) {
 	const [waiting, active] = [countIn(group.rows, "waiting"), countIn(group.rows, "active")];
 	const isDay = group.project === undefined;
 	if (!isDay) element.dataset.project = group.project;
-	setText(find("h3", element), group.title);
+	setText(find(".subject", element), group.title);
+	setText(find(".whose", element), group.whose ?? "");
 	setText(find(".counts", element), joined(count(group.rows.length, "session"), waiting ? `${number(waiting)} waiting` : active && `${number(active)} active`));
 	const list = find("ul", element);
 	const inOrder = isDay ? ordered(group.rows) : endedLast(ordered(group.rows));

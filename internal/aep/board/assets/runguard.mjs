@@ -2,6 +2,7 @@
 // while the user is aiming, and a button that something else has moved ignores taps.
 
 import { find } from "./dom.mjs";
+import { isOnScreen } from "./steady.mjs";
 
 const aimTime = 2000;
 const settleTime = 700; // longer than a person needs to notice a change
@@ -22,7 +23,7 @@ export function guardingRuns(draw) {
 	draw();
 	for (const [control, top] of places()) {
 		const hasMoved = Math.abs(top - (before.get(control) ?? Infinity)) > tolerance;
-		if (hasMoved) unsettle(control);
+		if (hasMoved && isOnScreen(control)) unsettle(control);
 	}
 }
 
