@@ -13,21 +13,21 @@ import { parse } from "./values.mjs";
 /** @import { Relay } from "./relay.mjs" */
 /** @import { Json } from "./values.mjs" */
 
-/** A block of server-sent events, or a WebSocket's message in that form. @typedef {{event?: string, data?: string, id?: string, retry?: string}} Block */
+/** A block of server-sent events, or a WebSocket's message in that form, whose data is parsed already. @typedef {{event?: string, data?: string | Json, id?: string, retry?: string, precedesCursor?: boolean}} Block */
 
 /**
  * @template [T=unknown]
  * @typedef {object} Feed What a reader asks the relay for, and what it makes of the answer.
  * @property {(heartbeat: number) => string} path of the next stream
  * @property {(headers: Headers) => Unsupported | undefined} lackOf what a response shows that the relay cannot do
- * @property {(connection: Connection) => (message: Json, text: string) => Block | void} listen returns the receiver of a new socket's messages
+ * @property {(connection: Connection) => (message: Json) => Block | void} listen returns the receiver of a new socket's messages
  * @property {(blocks: Block[], onConnected: () => void) => Iterable<T>} take returns what the caller gets for one read
  * @property {{takeAtPause(next: Promise<unknown>): Promise<T[]>, takeAtEnd(isOwn: boolean): T[]}} [table] holds back what many reads have brought
  */
 
-/** @param {string} data of a block */
+/** @param {string | Json} data of a block */
 export function messageOf(data) {
-	const message = parse(data);
+	const message = typeof data === "string" ? parse(data) : data;
 	if (!message) throw new SluiceError("refused", "the stream has a message that is not a JSON object");
 	return message;
 }
@@ -40,10 +40,8 @@ export function messageOf(data) {
 export async function* readsOf(relay, feed, transport, call) {
 	demand(transport === "sse" || transport === "websocket", 'transport must be "sse" or "websocket"');
 	const retry = new Retry(relay);
-	const contact = new Deadline(relay.timeout, () => {
-		const awaitsResponse = transport === "sse" && retry.cause === "";
-		call.abort(retry.failure(awaitsResponse ? requestLimit : ""));
-	});
+	const awaitsResponse = () => transport === "sse" && retry.cause === "";
+	const contact = new Deadline(relay.timeout, () => call.abort(retry.failure(awaitsResponse() ? requestLimit : "")));
 	onAbort(call.signal, () => contact.clear());
 	let hasOpened = false;
 	const onConnected = () => {

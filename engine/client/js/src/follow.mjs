@@ -49,22 +49,21 @@ export class EventFeed {
 	/** @param {Headers} headers */
 	lackOf(headers) {
 		const isStream = headers.get("Content-Type")?.startsWith("text/event-stream");
-		const lacksFleets = isStream && this.#showFleet && headers.get("Sluice-Show-Fleet") !== "1";
-		return lacksFleets ? noFleets() : undefined;
+		return isStream && this.#showFleet && headers.get("Sluice-Show-Fleet") !== "1" ? noFleets() : undefined;
 	}
 
 	/**
 	 * Only gaps and the ends of batches have a cursor (R3406).
-	 * @param {Connection} connection @returns {(message: Json, text: string) => Block | void}
+	 * @param {Connection} connection @returns {(message: Json) => Block | void}
 	 */
 	listen(connection) {
 		let isSubscribed = false;
-		return (message, text) => {
+		return (message) => {
 			const { type, cursor } = message;
 			if (!isSubscribed) isSubscribed = this.#subscribe(connection, message);
 			else if (type === "cursor") return { id: cursor };
-			else if (type === "gap") return { event: "gap", data: text, id: cursor };
-			else if (type?.includes(".")) return { data: text };
+			else if (type === "gap") return { event: "gap", data: message, id: cursor };
+			else if (type?.includes(".")) return { data: message, precedesCursor: true };
 		};
 	}
 

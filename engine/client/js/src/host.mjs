@@ -27,10 +27,10 @@ export const isReactNative = isBrowser && /** @type {any} */ (globalThis).naviga
 /** Whether fetch can open a WebSocket, as in workerd, whose sockets have accept. Cloudflare's tools give Node a WebSocketPair too. */
 export const upgradesByFetch = "WebSocketPair" in globalThis && "accept" in (globalThis.WebSocket?.prototype ?? {});
 
-/** The end of a message about a request without a response. Beyond its limit, Bun queues requests and does not say so. */
-export const requestLimit = "Bun" in globalThis
-	? "; Bun allows 256 requests at a time unless BUN_CONFIG_MAX_HTTP_REQUESTS raises that, and each follow or watch keeps one"
-	: "";
+const bunsLimit = "; Bun allows 256 requests at a time unless BUN_CONFIG_MAX_HTTP_REQUESTS raises that, and each follow or watch keeps one";
+const browsersLimit = '; a browser allows six HTTP/1.1 connections to a host, and each follow or watch keeps one unless it has transport: "websocket"';
+/** The end of a message about a request without a response. Beyond their limits, these hosts queue requests and do not say so. */
+export const requestLimit = ("Bun" in globalThis && bunsLimit) || (isBrowser && !isReactNative && browsersLimit) || "";
 
 /** Returns a variable of the environment, or null if the host forbids reading it, as Deno may. @param {string} name */
 export function variable(name) {

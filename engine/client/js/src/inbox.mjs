@@ -3,7 +3,7 @@
 import { Connection } from "./connection.mjs";
 import { SluiceError } from "./errors.mjs";
 import { Denial, Disconnect, isTemporary } from "./failures.mjs";
-import { deferred } from "./time.mjs";
+import { deferred, later } from "./time.mjs";
 import { MiB } from "./values.mjs";
 
 /** @import { Block, Feed } from "./feed.mjs" */
@@ -18,12 +18,16 @@ class Inbox {
 	#length = 0; // of their messages
 	#change = deferred();
 	#hasEnded = false;
+	/** @type {ReturnType<typeof later> | undefined} */
+	#timer;
 
 	/** @param {Block} block @param {string} text its message @returns {"full" | void} */
 	add(block, text) {
 		this.#blocks.push(block);
 		this.#length += text.length;
-		this.#change.resolve();
+		// Waking the caller costs as much as receiving an event, so a batch wakes it once. The timer is for a batch that stalls.
+		if (!block.precedesCursor) this.#change.resolve();
+		else if (this.#blocks.length === 1) this.#timer = later(4, this.#change.resolve);
 		// Closing at a cursor makes progress even if one batch fills the queue.
 		if (this.#length > (block.id ? 4 * MiB : 32 * MiB)) return "full";
 	}
@@ -37,6 +41,7 @@ class Inbox {
 	async *reads() {
 		while (this.#blocks.length > 0 || !this.#hasEnded) {
 			await this.#change.promise;
+			clearTimeout(this.#timer);
 			this.#change = deferred();
 			const taken = this.#length;
 			yield this.#blocks.splice(0);
@@ -65,7 +70,7 @@ export async function* socketOf(relay, feed, retry, signal) {
 	let hasOpened = false;
 	const conversation = connection.converse({}, signal, (message, text) => {
 		if (message.type === "closing" && hasOpened) isClosing = true;
-		const block = blockOf(message, text);
+		const block = blockOf(message);
 		if (!block) return;
 		hasOpened = true;
 		return inbox.add(block, text);

@@ -53,15 +53,12 @@ class BlockReader {
 		lines[0] = this.#rest + lines[0];
 		this.#rest = lines.pop() ?? "";
 		if (this.#rest.length > 16 * MiB) throw new SluiceError("refused", "the stream has an event over 16 MiB");
-		const blocks = [];
+		const blocks = [this.#block];
 		for (const line of lines) {
-			if (line === "") {
-				blocks.push(this.#block);
-				this.#block = {};
-			} else {
-				addField(this.#block, line);
-			}
+			if (line === "") blocks.push({});
+			else addField(blocks[blocks.length - 1], line);
 		}
+		this.#block = blocks.pop() ?? {};
 		return blocks;
 	}
 }
@@ -80,7 +77,6 @@ function addField(block, line) {
  * @param {Relay} relay @param {Feed} feed @param {AbortSignal} signal
  */
 export async function* streamOf(relay, feed, signal) {
-	const path = feed.path(relay.heartbeat);
 	const request = new AbortController();
 	let hasOpened = false;
 	let wait = 0;
@@ -88,7 +84,7 @@ export async function* streamOf(relay, feed, signal) {
 	onAbort(request.signal, forgetWake); // a caller that has stopped asking never reaches the finally
 	const forgetAbort = onAbort(signal, () => request.abort(signal.reason));
 	try {
-		const response = await relay.get(path, await relay.token("token", signal), request.signal, "text/event-stream");
+		const response = await relay.get(feed.path(relay.heartbeat), await relay.token("token", signal), request.signal, "text/event-stream");
 		const lack = feed.lackOf(response.headers);
 		const isStream = response.headers.get("Content-Type")?.startsWith("text/event-stream");
 		if (!isStream) throw lack ?? new Error("the server answers with a page that is not the relay's");

@@ -36,8 +36,10 @@ export class Deadline {
 		this.reset(ms);
 	}
 
-	/** @param {number} ms */
+	/** A timer costs more than an event, so the old one stays if it is due at most a thousandth too soon. @param {number} ms */
 	reset(ms) {
+		const gain = performance.now() + ms - this.#due;
+		if (this.#timer && gain >= 0 && gain < ms / 1000) return;
 		this.clear();
 		const lastPart = Math.min(ms / 2, maxGrace);
 		this.#due = performance.now() + ms;

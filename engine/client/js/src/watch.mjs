@@ -102,8 +102,7 @@ class Table {
 
 	/** @param {string} key @param {api.Row} row */
 	#put(key, row) {
-		const isKnown = this.#rows.has(key) || this.#removed.has(key);
-		if (!isKnown) this.#added.add(key);
+		if (!this.#rows.has(key) && !this.#removed.has(key)) this.#added.add(key);
 		this.#removed.delete(key);
 		this.#rows.set(key, row);
 		this.#changed.set(key, row);
@@ -152,11 +151,11 @@ export class RowFeed {
 
 	/**
 	 * A relay without watches ignores the frame (R306). Any that confirms a heartbeat has them, so its delay is no refusal.
-	 * @param {Connection} connection @returns {(message: Json, text: string) => Block | void}
+	 * @param {Connection} connection @returns {(message: Json) => Block | void}
 	 */
 	listen(connection) {
 		let isWatching = false;
-		return (message, text) => {
+		return (message) => {
 			const { type, capabilities } = message;
 			if (type === "hello") {
 				connection.send(JSON.stringify({ type: "watch", id: "watch", filter: this.#filter }));
@@ -167,7 +166,7 @@ export class RowFeed {
 				isWatching = true;
 				connection.cancelFailure();
 			}
-			if (rowFrames.includes(type)) return { data: text };
+			if (rowFrames.includes(type)) return { data: message };
 		};
 	}
 

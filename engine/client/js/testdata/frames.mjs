@@ -41,6 +41,8 @@ class SilentSocket extends EventTarget {
 
 // No timer fires. The client starts one whenever it ends a silence, which it checks at an interval.
 let timers = 0;
+let now = 0;
+performance.now = () => now;
 /** @type {(() => void)[]} */
 const intervals = [];
 Object.assign(globalThis, {
@@ -74,6 +76,7 @@ for (let at = 0; at < stream.length; ) {
 	const end = at + 1 + random(isNearAHeader && random(20) > 0 ? 12 : 500);
 	const before = timers;
 	tcp.emit("data", stream.subarray(at, end));
+	now += 500;
 	for (const action of intervals) action();
 	assert.equal(timers > before, isMessage.subarray(at, end).includes(1), `bytes ${at} to ${end}`);
 	at = end;
