@@ -32,7 +32,7 @@ _Key = tuple[str, str]
 class Update:
     """The current rows by (fleet, session), and what has changed since the last update.
 
-    rows is the watch's own dictionary, which the next read changes. Its fleet is ""
+    rows is the watch's own dictionary, which the next update changes. Its fleet is ""
     where the relay names none. outdated says why rows may be old or missing, as in an
     outage, or is "".
     """
@@ -50,6 +50,7 @@ class Table:
         self.is_current = False  # a snapshot has ended, and no outage is known
         self.has_worked = False  # this connection has completed a snapshot
         self._rows: dict[_Key, Event] = {}
+        self._shown: dict[_Key, Event] = {}  # the caller's; only an update changes it
         self._outdated = ""
         self._snapshot: dict[_Key, Event] | None = None  # an unfinished one
         # Since the last update:
@@ -93,11 +94,14 @@ class Table:
             return None
         changed = list(self._changed.values())
         removed = list(self._removed.values())
+        for key in self._removed:
+            self._shown.pop(key, None)
+        self._shown.update(self._changed)
         self._changed.clear()
         self._removed.clear()
         self._added.clear()
         self._is_renewed = False
-        return Update(self._rows, changed, removed, self._outdated)
+        return Update(self._shown, changed, removed, self._outdated)
 
     def _replace_all(self, rows: dict[_Key, Event]) -> None:
         for key in [key for key in self._rows if key not in rows]:
@@ -163,8 +167,8 @@ class Watcher(Reader[Update]):
             block = self._ready.popleft()
             if block is _OUTAGE:
                 self._table.begin_outage()
-            else:
-                self._table.apply(_frame_in(block))
+                return self._table.update()  # before a snapshot can hide it
+            self._table.apply(_frame_in(block))
         if not self._table.has_news():
             return None
         self._due = min(self._due, time.monotonic() + _LONGEST_GATHER_SECONDS)

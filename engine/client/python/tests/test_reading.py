@@ -10,7 +10,8 @@ from unittest.mock import patch
 
 from sluice_client import SluiceError, blocking, connect
 from sluice_client._loop import Loop
-from sluice_client._watch import Table
+from sluice_client._stream import Blocks
+from sluice_client._watch import Table, Watcher
 
 
 def chunk(text: str) -> bytes:
@@ -164,6 +165,25 @@ class Streams(unittest.IsolatedAsyncioTestCase):
         await self.time_out(updates)
         request.send(rows("c ]"))
         self.assertEqual(list((await anext(updates)).rows), [("", "b"), ("", "c")])
+
+    async def test_a_cancelled_read_leaves_the_rows_alone(self) -> None:  # R4760
+        updates = self.client.watch()
+        request = await self.begin(updates, rows("[ a ]"))
+        request.send(rows("b"))
+        shown = (await anext(updates)).rows
+        request.send(rows("-a c [ d"))
+        await self.time_out(updates)
+        self.assertEqual(list(shown), [("", "a"), ("", "b")])
+
+    async def test_a_snapshot_does_not_hide_an_outage(self) -> None:  # R4760
+        watcher = Watcher(self.client._relay, None)
+        watcher._ready.extend(Blocks().feed(rows("[ a ]")))
+        watcher.take()
+        watcher._target()  # a reconnect begins
+        watcher._interrupted()
+        watcher._ready.extend(Blocks().feed(rows("[ b")))
+        update = watcher.take()
+        self.assertIn("is lost", update.outdated if update else "")
 
     async def test_a_watch_checks_its_filter(self) -> None:  # R4760
         filters: list[Any] = [
