@@ -28,7 +28,8 @@ const minute = 60_000;
 
 const search = /** @type {HTMLInputElement} */ (find("#search"));
 const projects = find("#groups");
-let isAimed = false; // at the projects, when the redraw began
+/** @type {boolean | undefined} at the projects, when the redraw began */
+let isAimed;
 let onlyState = "";
 let groupLimit = moreGroups;
 
@@ -103,7 +104,7 @@ function grouped(all) {
 
 /** Call it before a redraw changes anything. After a change, the browser would have to lay the page out to answer. */
 export function noteAim() {
-	isAimed = isAimedAt(projects);
+	isAimed = find("#fleet").hidden ? undefined : isAimedAt(projects); // a hidden list has no place yet
 }
 
 /**
@@ -122,6 +123,7 @@ function steadied(list, items, key) {
 const countIn = (all, state) => all.reduce((n, row) => n + Number(stateOf(row) === state), 0);
 
 export function showFleet() {
+	isAimed ??= isAimedAt(projects);
 	const all = [...listed().values()];
 	const terms = search.value.toLowerCase().split(/\s+/).filter(Boolean);
 	const matches = (/** @type {Row} */ row) => (!onlyState || stateOf(row) === onlyState) && terms.every((term) => searchText(row).includes(term));

@@ -26,12 +26,19 @@ const typesRead = [...spokenTypes, "tool.*"];
 /** @type {WeakMap<Question, Lookup>} */
 const lookups = new WeakMap();
 
-/** @param {HTMLElement} card @param {Question} question */
-export function showLastWords(card, question) {
-	if (!question.event.run || question.closedAt || question.attempts.length) return; // an answered card keeps its height
+/** Returns what is known of the words, and reads them when that is due. An answered card keeps its height, so it gets nothing. @param {Question} question */
+export function lookUpLastWords(question) {
+	if (!question.event.run || question.closedAt || question.attempts.length) return undefined;
 	const lookup = lookups.get(question) ?? { tries: 0, dueAt: 0 };
 	lookups.set(question, lookup);
-	const { reply, lack } = advance(lookup, { ask: () => fetchWords(question, lookup), drawWithin: 0 }) ?? {};
+	return advance(lookup, { ask: () => fetchWords(question, lookup), drawWithin: 0 }) ?? {};
+}
+
+/** @param {HTMLElement} card @param {Question} question */
+export function showLastWords(card, question) {
+	const known = lookUpLastWords(question);
+	if (!known) return;
+	const { reply, lack } = known;
 	markUnread(card, lack === "unread");
 	if (!reply || card.dataset.words === reply) return;
 	card.dataset.words = reply;

@@ -12,12 +12,13 @@ import { clock } from "./format.mjs";
 import { follow, past } from "./history.mjs";
 import { forgetClosed, showInbox } from "./inbox.mjs";
 import { dropWaitingLookups } from "./lastrun.mjs";
+import { lookUpLastWords } from "./lastwords.mjs";
 import { showNotify } from "./notify.mjs";
 import { paintNow } from "./paint.mjs";
 import { awaitedHere, questions, syncQuestions } from "./questions.mjs";
 import { askingRows, codingTools, isForOthers, relay, rows } from "./rows.mjs";
 import { guardingRuns } from "./runguard.mjs";
-import { showRuns } from "./runs.mjs";
+import { hasRuns, showRuns } from "./runs.mjs";
 import { linkedQuestionNote, showSession } from "./session.mjs";
 import { steadily } from "./steady.mjs";
 import { listed } from "./pairs.mjs";
@@ -67,11 +68,15 @@ function sync() {
 	return { place, view };
 }
 
+const maxHiddenLookups = 50;
+
 /** Keeps the title current, and draws neither cards nor sessions. */
 export function drawHiddenPage() {
 	sync();
 	showTitle();
 	forgetClosed();
+	// Later events would push the words out of a lookup's reach.
+	[...questions.values()].slice(0, maxHiddenLookups).forEach(lookUpLastWords);
 	showUnapplied(); // it must see an agent go offline and return
 }
 
@@ -150,7 +155,7 @@ function offlineText() {
 function showNoQuestions() {
 	const open = awaitedHere(askingRows());
 	const offline = offlineText();
-	const none = offline || (find("#runs").hidden ? "Nobody is waiting for you." : "No questions for you.");
+	const none = offline || (hasRuns ? "No questions for you." : "Nobody is waiting for you.");
 	find("#inbox-clear").classList.toggle("offline", offline !== "");
 	const clear = open ? `${count(open, "question")} in the inbox.` : none;
 	setText(find("#inbox-clear"), relay.live ? clear : "Questions may be missing.");

@@ -38,6 +38,8 @@ const maxAttempts = 8;
 const list = find("#run-list");
 /** @type {Run[]} */
 let shown = [];
+/** Whether any run needs a look, even if its entry still waits for a lookup or for a finger to rest. */
+export let hasRuns = false;
 
 /** @param {HTMLElement} card */
 const boxOf = (card) => /** @type {HTMLTextAreaElement} */ (find("textarea", card));
@@ -114,6 +116,7 @@ function arrange(newest) {
 
 export function showRuns() {
 	const all = candidates();
+	hasRuns = all.length > 0;
 	const hadFocus = list.contains(document.activeElement);
 	const sessions = listed();
 	arrange(all.slice(0, maxRuns));

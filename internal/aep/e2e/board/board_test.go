@@ -180,6 +180,7 @@ func TestBoard(t *testing.T) {
 
 	run("aBusyFleetIsDrawnSparingly", access)
 	run("aHiddenTabOnlyCounts", access)
+	run("aHiddenTabMissesNothing", access)
 	run("aPieceBuildsOneBlock", access)
 	run("aLargeFleetIsSearchedInPlace", access) // R2871
 	run("aLongHeadingKeepsItsFleet", access, plain)

@@ -206,6 +206,11 @@ export async function endedSessionsComeLast() {
 	await awaitText(row(page, "b"), "Ended");
 	assert.equal(await shown(), "b c a");
 	assert.equal(await row(page, "b").locator(".failure").innerText(), "Last run failed");
+	await page.evaluate(() => (location.hash = "session=c"));
+	await page.locator("#fleet").waitFor({ state: "hidden" });
+	await page.goBack();
+	await page.locator("#fleet").waitFor();
+	assert.equal(await shown(), "b c a", "the mouse still rests on the list");
 	await page.mouse.move(0, 0);
 	await until(async () => (await shown()) === "c a b");
 }

@@ -74,7 +74,7 @@ export async function aHiddenTabOnlyCounts() {
 	await awaitTitle(page, 1);
 	await awaitText(row(page, "other"), "Active");
 	assert.equal(await page.locator(".question").count(), 0);
-	assert.equal(lookups.length, 0);
+	assert(lookups.every((lookup) => !lookup.url().includes("other")));
 	assert.equal(await setHidden(page, false), 1, "a tab that returns is drawn at once");
 	await awaitText(page, "Done unseen.");
 
@@ -85,6 +85,25 @@ export async function aHiddenTabOnlyCounts() {
 	await page.evaluate((place) => navigator.serviceWorker.dispatchEvent(new MessageEvent("message", { data: { place } })), `session=asker&question=${question}`);
 	assert(await card(page, question).isVisible());
 	assert.equal(await page.locator("body").getAttribute("data-view"), "session");
+}
+
+export async function aHiddenTabMissesNothing() {
+	const agent = await connect();
+	const [asker, other] = [agent.start("asker"), agent.start("other")];
+	await agent.flush();
+	const page = await openBoard();
+	await setHidden(page, true);
+	const lookups = responsesTo(page, "sessions/events");
+	other.emit("run.failed", { reason: "error" });
+	asker.emit("x.sluice.message.replied", { text: "Mind the gap." });
+	const question = asker.ask(permission("make"));
+	await until(async () => lookups.length > 0);
+	await lookups[0].finished();
+	await page.route("**/sessions/events?*", () => {}); // no later lookup ends
+	await setHidden(page, false);
+	await awaitText(card(page, question), "Mind the gap.");
+	asker.emit("attention.timeout", {}, { subject: question });
+	await until(async () => (await page.locator("#inbox-clear").textContent()) === "No questions for you.");
 }
 
 export async function aPieceBuildsOneBlock() {
