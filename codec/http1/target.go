@@ -5,13 +5,11 @@ import (
 	"net/netip"
 )
 
-// readTarget splits the target into path and query (RFC 9112 section 3.2). It
-// accepts origin form, absolute form for http and https, and "*" for OPTIONS.
-// It rejects authority form, because the relay is not a proxy. Paths are
-// compared as sent, so it neither decodes them nor removes dot segments (R32).
-func (h *Head) readTarget() *Error {
-	t := h.Target
-	if span(t, classTarget) != len(t) || string(h.Method) == "CONNECT" {
+// checkTarget accepts origin form, absolute form for http and https, and "*" for
+// OPTIONS (RFC 9112 section 3.2). It rejects authority form, because the relay is
+// not a proxy.
+func checkTarget(method, t []byte) *Error {
+	if span(t, classTarget) != len(t) || string(method) == "CONNECT" {
 		return ErrTarget
 	}
 	switch {
@@ -21,7 +19,7 @@ func (h *Head) readTarget() *Error {
 			return ErrTarget
 		}
 	case len(t) == 1 && t[0] == '*':
-		if string(h.Method) != "OPTIONS" {
+		if string(method) != "OPTIONS" {
 			return ErrTarget
 		}
 	default:
@@ -29,17 +27,29 @@ func (h *Head) readTarget() *Error {
 		if !ok || (!equalFold(scheme, "http") && !equalFold(scheme, "https")) {
 			return ErrTarget
 		}
-		n := authorityEnd(rest)
-		if !validAuthority(rest[:n]) {
+		if !validAuthority(rest[:authorityEnd(rest)]) {
 			return ErrTarget
 		}
+	}
+	return nil
+}
+
+// splitTarget sets the host, the path and the query of a checked head. Paths are
+// compared as sent, so it neither decodes them nor removes dot segments (R32).
+func (h *Head) splitTarget() {
+	t := h.Target
+	if t[0] == '/' || t[0] == '*' {
+		h.Host = h.Header("Host")
+	} else {
+		_, rest, _ := bytes.Cut(t, []byte("://"))
+		n := authorityEnd(rest)
 		h.Host, t = rest[:n:n], rest[n:]
 	}
+	h.HasHost = h.Host != nil
 	h.Path, h.RawQuery, _ = bytes.Cut(t, []byte("?"))
 	if len(h.Path) == 0 { // absolute form without a path
 		h.Path = rootPath
 	}
-	return nil
 }
 
 // rootPath is shared and immutable.
