@@ -9,12 +9,18 @@ BENCH_OUT ?= bench/out
 REVISION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
 .PHONY: bench
-bench: ## measure latency, then the highest rates, beside NATS, Centrifugo and Bun (24 minutes)
-	$(MAKE) -j1 -k $(if $(ONLY),bench-suite,bench-latency bench-fleet bench-short-return)
+bench: ## measure the relay alone (under a minute), then beside NATS, Centrifugo and Bun (24 minutes)
+	$(MAKE) -j1 -k $(if $(ONLY),bench-suite,bench-alone bench-latency bench-fleet bench-short-return)
 
 # Every benchmark takes these. BENCH_FLAGS='--slow-sync 2ms' or '--link far' adds a distance.
 BENCH_FLAGS ?=
 COMMON = --peers '$(PEERS)' --out '$(BENCH_OUT)' $(BENCH_FLAGS)
+
+# It ignores ROUNDS to stay short. Its folder keeps it from replacing the report of bench-suite.
+.PHONY: bench-alone
+bench-alone: build ## measure the relay's latency and deliveries a second at 1,000 and 10,000 consumers (under a minute)
+	bin/sluicebench run --out '$(BENCH_OUT)/alone' $(BENCH_FLAGS) --revision '$(REVISION)' \
+		--rounds 1 --targets sluice --rivals= --only 'fanout-ws-1k-*' --only 'fanout-ws-10k-*'
 
 .PHONY: bench-latency
 bench-latency: build peers rivals ## measure one event's latency to 1,000 and up to 100,000 consumers (7 minutes)
