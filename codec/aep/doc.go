@@ -39,10 +39,10 @@
 // Rejected designs:
 //
 //   - Re-encoding events: numbers, order and escapes would change (R194).
-//   - Validating forwarded bytes with sonic: its skipping paths accept bad
-//     escapes and control characters, and it is no faster for a usual event.
-//   - Writing frames with sonic: appending is as fast, or faster. Sonic decodes
-//     hello, subscribe and watch. bench/baseline/json.md has the figures.
+//   - Checking the grammar with sonic: its skipping paths accept bad escapes and
+//     control characters, and it is no faster for a usual event.
+//   - Reading or writing frames with sonic: our code is as fast, or faster, and
+//     sonic's decoder slows every start. bench/baseline/json.md has the figures.
 //
 // Rule numbers refer to the AEP relay's wire contract.
 package aep
