@@ -10,7 +10,8 @@
 //   - EncodingFault recognises UTF-16 and a byte order mark, for error messages.
 //
 // Input is never modified. Scanning and iterating do not allocate, except where
-// sonic skips a value. bench/baseline/json.md compares this package with sonic.
+// sonic skips a long value or a string with many escaped quotes. Sonic also checks
+// the UTF-8 of long texts. bench/baseline/json.md compares this package with it.
 //
 // Thread rule: a Scanner, an iterator or a NameSet belongs to one goroutine at
 // a time. Everything else is safe for concurrent use.

@@ -3,7 +3,7 @@
 // only importer of gobwas/ws, which provides header parsing, protocol checks,
 // masking and close codes. This package adds minimal-length checks (section
 // 5.2), size limits enforced from the header, non-blocking reassembly, and
-// UTF-8 validation across fragments.
+// UTF-8 validation across fragments (with sonic on amd64).
 //
 // It does no I/O, starts no goroutine and never panics on what a peer sent. It
 // marks compressed messages; codec/deflate negotiates and inflates them.

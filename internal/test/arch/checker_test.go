@@ -47,6 +47,9 @@ func TestCheckerFindsForbiddenImports(t *testing.T) {
 	f("gobwas elsewhere", "engine/serve", "github.com/gobwas/ws/wsutil", "imported only by [codec/wsframe]")
 	f("sonic at home", "codec/jsontext", "github.com/bytedance/sonic/ast", "")
 	f("sonic elsewhere", "internal/relay", "github.com/bytedance/sonic", "is imported only by")
+	f("sonic's decoder", "codec/jsontext", sonic+"/decoder", "only tests may link it")
+	f("sonic as a whole", "internal/lib/bulkjson", sonic, "only tests may link it")
+	f("sonic's encoder", "internal/lib/bulkjson", sonic+"/encoder", "")
 	f("cbor at home", "codec/dagcbor", "github.com/fxamacker/cbor/v2", "")
 	f("cbor elsewhere", "codec/firehose", "github.com/fxamacker/cbor/v2", "imported only by [codec/dagcbor]")
 	f("cli elsewhere", "internal/relay", "github.com/urfave/cli/v3", "imported only by [cmd/sluice cmd/sluicebench internal/client/cmdline")
@@ -96,6 +99,7 @@ func TestCheckerLooksAtTests(t *testing.T) {
 	f("internal/relay", "github.com/gobwas/ws", "")
 	f("engine/loop", "github.com/gobwas/ws", "imported only by")
 	f("codec/firehose", "github.com/fxamacker/cbor/v2", "")
+	f("codec/aep", sonic, "")
 	f("internal/relay", "github.com/fxamacker/cbor/v2", "imported only by")
 	f("internal/relay", "example.com/new/library", "no home")
 }
