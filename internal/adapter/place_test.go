@@ -350,6 +350,7 @@ func TestStrandedAdapterExitsAndLeavesItsLog(t *testing.T) {
 }
 
 func setNetwork(t *testing.T, present bool) {
+	original := lacksNetwork
 	lacksNetwork = func() bool { return !present }
-	t.Cleanup(func() { lacksNetwork = platform.LacksNetwork })
+	t.Cleanup(func() { lacksNetwork = original })
 }

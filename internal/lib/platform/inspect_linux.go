@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -65,23 +64,6 @@ func Loopback() (boot, network string) {
 		return "", ""
 	}
 	return bootID(), network
-}
-
-// LacksNetwork reports whether no interface but loopback has an IP address, as in a
-// sandbox. It is false on a machine with a network card, which is only offline for now.
-func LacksNetwork() bool {
-	all, err := net.Interfaces()
-	return err == nil && !slices.ContainsFunc(all, leadsOutside)
-}
-
-func leadsOutside(i net.Interface) bool {
-	if i.Flags&net.FlagLoopback != 0 {
-		return false
-	}
-	_, err := os.Stat("/sys/class/net/" + i.Name + "/device")
-	isCard := err == nil
-	addresses, err := i.Addrs()
-	return isCard || err != nil || len(addresses) > 0
 }
 
 // Uptime returns the time since the boot, sleep included, rounded up to a second.

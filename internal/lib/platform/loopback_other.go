@@ -7,9 +7,6 @@ import "time"
 // Loopback returns empty names: only Linux tells the boot and the network namespace.
 func Loopback() (boot, network string) { return "", "" }
 
-// LacksNetwork returns false: only Linux has network namespaces.
-func LacksNetwork() bool { return false }
-
 // Uptime returns zero, which means unknown.
 func Uptime() time.Duration { return 0 }
 

@@ -1,4 +1,4 @@
-package platform
+package adapter
 
 import (
 	"os/exec"
@@ -24,8 +24,8 @@ func TestOnlyAnAddressBeyondLoopbackIsANetwork(t *testing.T) {
 		if out, err := exec.Command("ip", strings.Fields(step.command)...).CombinedOutput(); err != nil {
 			t.Skipf("cannot run ip %s: %v: %s", step.command, err, out)
 		}
-		if got := LacksNetwork(); got != step.lacks {
-			t.Errorf("after ip %s: LacksNetwork is %t", step.command, got)
+		if got := lacksNetwork(); got != step.lacks {
+			t.Errorf("after ip %s: lacksNetwork is %t", step.command, got)
 		}
 	}
 }
