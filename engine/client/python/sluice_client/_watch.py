@@ -167,6 +167,7 @@ class Watcher(Reader[Update]):
             block = self._ready.popleft()
             if block is _OUTAGE:
                 self._table.begin_outage()
+                self._due = math.inf
                 return self._table.update()  # before a snapshot can hide it
             self._table.apply(_frame_in(block))
         if not self._table.has_news():
