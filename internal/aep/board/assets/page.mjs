@@ -76,7 +76,7 @@ export function drawHiddenPage() {
 	showTitle();
 	forgetClosed();
 	// Later events would push the words out of a lookup's reach.
-	[...questions.values()].slice(0, maxHiddenLookups).forEach(lookUpLastWords);
+	[...questions.values()].slice(-maxHiddenLookups).forEach(lookUpLastWords);
 	showUnapplied(); // it must see an agent go offline and return
 }
 
