@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
@@ -155,11 +156,15 @@ func TestSlowClientsAreDisconnected(t *testing.T) {
 	eventually(t, "all are over", func() bool { return f.server.listener.open.Load() == 0 })
 }
 
-func TestLargeHeadIsRefused(t *testing.T) {
+// Covers R47.
+func TestHeadHasTheMainPortsLimit(t *testing.T) {
 	f := serveSource(t, &fakeSource{}, timing{})
-	got := f.raw("GET /livez HTTP/1.1\r\nHost: localhost\r\nX-Large: " + strings.Repeat("x", 2*maxHeaderBytes) + "\r\n\r\n")
-	if !strings.HasPrefix(got, "HTTP/1.1 431 ") {
-		t.Errorf("%.80q", got)
+	const start, end = "GET / HTTP/1.1\r\nHost: localhost\r\nAccept: text/html\r\nConnection: close\r\nCookie: a=", "\r\n\r\n"
+	for size, status := range map[int]string{14 << 10: "200", http1.HeadBytes: "200", http1.HeadBytes + 1: "431"} {
+		got := f.raw(start + strings.Repeat("x", size-len(start)-len(end)) + end)
+		if !strings.HasPrefix(got, "HTTP/1.1 "+status) {
+			t.Errorf("%d bytes: %.80q, want %s", size, got, status)
+		}
 	}
 }
 

@@ -189,7 +189,7 @@ func (r *Relay) startAdmin(first bool) (retry <-chan time.Time) {
 	}
 	srv, err := admin.Start(admin.Config{
 		Addr: r.cfg.Admin, Source: r.monitor, Log: r.log, Version: r.host.Version,
-		Auth: r.host.Auth, OtherSecrets: r.cfg.AnyToken,
+		Auth: r.host.Auth, OtherSecrets: r.cfg.AnyToken, Boot: r.bootSource(),
 	})
 	if err == nil {
 		r.admin = srv
@@ -205,4 +205,15 @@ func (r *Relay) startAdmin(first bool) (retry <-chan time.Time) {
 		}
 	}
 	return time.After(adminRetry)
+}
+
+// bootSource returns the function that gives the boot ID, or nil if no surface
+// has one. The ID changes when a history is loaded (R804).
+func (r *Relay) bootSource() func() string {
+	for _, s := range r.surfaces {
+		if source, ok := s.Surface.(interface{ Boot() string }); ok {
+			return source.Boot
+		}
+	}
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -69,6 +70,25 @@ func (d *doctor) checkAdmin(ctx context.Context) finding {
 	case err != nil:
 		return skip("no admin listener at %s: %s", quote(base), err)
 	}
+	boot := ready.header.Get(admin.BootHeader)
+	if boot == "" || d.boot == "" || boot == d.boot {
+		return d.judgeAdmin(ctx, base, ready)
+	}
+	seen := fmt.Sprintf("the admin listener at %s belongs to another relay: its boot id is %s, not %s", quote(base), quote(boot), quote(d.boot))
+	const advice = "give each relay its own SLUICE_ADMIN, and pass that as --admin; if the relay has just restarted, run doctor again"
+	if !d.AdminGiven {
+		return warn(seen, advice) // without metrics, the checks that need them are skipped
+	}
+	f := d.judgeAdmin(ctx, base, ready)
+	f.seen = seen + "; " + f.seen
+	if f.verdict == OK {
+		return warn(f.seen, advice)
+	}
+	return f
+}
+
+// judgeAdmin judges the response to /readyz, and loads the metrics.
+func (d *doctor) judgeAdmin(ctx context.Context, base string, ready *answer) finding {
 	switch {
 	case ready.status == http.StatusServiceUnavailable:
 		// Its metrics may tell the other checks why.
