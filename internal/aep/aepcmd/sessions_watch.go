@@ -29,7 +29,7 @@ const (
 	eraseBelow  = "\x1b[J"
 )
 
-// watchSessions runs "sessions --watch" until a signal.
+// watchSessions runs "sessions --watch" until a signal or a closed pipe.
 func (a *app) watchSessions(ctx context.Context, cmd *cli.Command, filter sessions.Filter) error {
 	cmdline.RunUntilStopped(ctx)
 	for _, name := range []string{flagSessionsSince, flagSessionsLimit} {
@@ -42,6 +42,8 @@ func (a *app) watchSessions(ctx context.Context, cmd *cli.Command, filter sessio
 		return err
 	}
 	ctx, stop := a.UntilSignal(ctx)
+	ctx, cancel := a.UntilReaderGone(ctx)
+	defer cancel()
 	var painter sync.WaitGroup
 	var w sessions.Watcher = &sessionLines{env: a.Env, json: cmd.Bool(flagSessionsJSON)}
 	if !cmd.Bool(flagSessionsJSON) && cmdline.Terminal(a.Stdout) != nil && a.Variable("TERM") != "dumb" {

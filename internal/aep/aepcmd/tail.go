@@ -149,8 +149,13 @@ func followFlags() []cli.Flag {
 	)
 }
 
-// runTail follows a relay until a signal, or the end of the replay.
+// runTail follows a relay until a signal, a closed pipe or the end of the replay.
 func (a *app) runTail(ctx context.Context, cmd *cli.Command, o follow.Options) error {
+	if !o.Once {
+		var cancel context.CancelFunc
+		ctx, cancel = a.UntilReaderGone(ctx)
+		defer cancel()
+	}
 	out := a.tailSink(cmd)
 	out.ExplainSilence(o.Relay, "--since all", !o.Once && !cmd.IsSet(flagTailSince) && o.State == "")
 	err := follow.Follow(ctx, o, out)

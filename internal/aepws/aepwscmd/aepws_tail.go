@@ -116,6 +116,8 @@ func hasCount(cmd *cli.Command) bool { return cmd.Int64(flagAEPWSCount) > 0 }
 
 // runAEPWSTail follows a subscription until ctx ends or --count is reached.
 func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.Options) error {
+	ctx, cancel := a.UntilReaderGone(ctx)
+	defer cancel()
 	out := a.aepwsSink(cmd)
 	out.ExplainSilence(o.Peer.Relay, "--cursor start:0", o.Cursor == "" && o.CursorFile == "")
 	stats, err := aepwsclient.Follow(ctx, o, out)

@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
-// orphanInterval is how often a command checks whether its caller is still there.
+// orphanInterval is how often a command checks whether its caller or reader is still there.
 const orphanInterval = 250 * time.Millisecond
 
 // UntilAbandoned returns a context that ends once nobody waits for the command's
@@ -23,7 +23,7 @@ func (e *Env) UntilAbandoned(ctx context.Context) (context.Context, context.Canc
 		return ctx, cancel
 	}
 	if out, ok := e.Stdout.(*os.File); ok {
-		go watchCaller(ctx, out, cancel)
+		go cancelWhen(ctx, cancel, func() bool { return platform.ReaderGone(out) && platform.ParentEnded() })
 	}
 	if signal.Ignored(syscall.SIGHUP) {
 		return ctx, cancel
@@ -37,8 +37,20 @@ func (e *Env) UntilAbandoned(ctx context.Context) (context.Context, context.Canc
 	}
 }
 
-// watchCaller calls gone once the parent has ended and nobody reads out.
-func watchCaller(ctx context.Context, out *os.File, gone func()) {
+// UntilReaderGone returns a context that ends once nobody reads standard output. A
+// command that waits for events would otherwise notice that only at its next write,
+// which may never come (R2436). Output that is still buffered fails to flush, so a
+// cursor that is saved only after a flush does not pass it.
+func (e *Env) UntilReaderGone(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	if stdout, ok := e.Stdout.(*os.File); ok {
+		go cancelWhen(ctx, cancel, func() bool { return platform.ReaderGone(stdout) })
+	}
+	return ctx, cancel
+}
+
+// cancelWhen polls gone until ctx ends, and calls cancel once it reports true.
+func cancelWhen(ctx context.Context, cancel context.CancelFunc, gone func() bool) {
 	ticker := time.NewTicker(orphanInterval)
 	defer ticker.Stop()
 	for {
@@ -46,8 +58,8 @@ func watchCaller(ctx context.Context, out *os.File, gone func()) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			if platform.ReaderGone(out) && platform.ParentEnded() {
-				gone()
+			if gone() {
+				cancel()
 			}
 		}
 	}

@@ -93,6 +93,8 @@ func hasCount(cmd *cli.Command) bool { return cmd.Int64(flagFirehoseCount) > 0 }
 
 // runFirehoseTail follows a stream until ctx ends or --count is reached.
 func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command, o firehoseclient.Options) error {
+	ctx, cancel := a.UntilReaderGone(ctx)
+	defer cancel()
 	out := a.frameSink(cmd)
 	out.ExplainSilence(o.Relay, "--cursor 0", !o.HasCursor && o.CursorFile == "")
 	stats, err := firehoseclient.Follow(ctx, o, out)

@@ -67,10 +67,10 @@ func (r *deviceRun) watch(ctx context.Context) error {
 
 // follow prints changes until ctx ends or the output is closed.
 func (r *deviceRun) follow(ctx context.Context, d *device.Device, after int64) error {
-	follow, stop := context.WithCancel(ctx)
+	ctx, stop := r.UntilReaderGone(ctx)
 	defer stop()
 	line := r.rowPrinter(r.cmd.Bool(flagDeviceJSON), true)
-	err := d.Follow(follow, device.FollowOptions{
+	err := d.Follow(ctx, device.FollowOptions{
 		Blobs: r.cmd.Bool(flagDeviceBlobs), After: after,
 		Change: func(row devicestore.Row) {
 			if r.out.err == nil && r.writeRow(line, row) != nil {

@@ -1,0 +1,111 @@
+package main
+
+import (
+	"bufio"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+)
+
+// As in "sluice tail | head -1" if no second event comes. Covers R2436.
+func TestFollowersEndWithTheirReader(t *testing.T) {
+	relay := cmdtest.Serve(t, "SLUICE_SURFACES=aep,aepws,firehose", "SLUICE_DATA="+t.TempDir(),
+		"FIREHOSE_PUBLISH_TOKEN=publisher-token", "FIREHOSE_SEQ_FLOOR=1")
+	env := []string{
+		"SLUICE_URL=http://" + relay.Addr, "AEPWS_TOKEN=", "FIREHOSE_PUBLISH_TOKEN=publisher-token",
+	}
+	run := func(t *testing.T, stdin string, args ...string) string {
+		t.Helper()
+		cmd, stderr := cmdtest.Command(t, env, args...)
+		cmd.Stdin = strings.NewReader(stdin)
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%q: %v: %s", args, err, stderr)
+		}
+		return string(out)
+	}
+	frame, err := (&firehose.Identity{DID: "did:web:a.example", Time: "2024-07-09T10:00:00Z"}).Append(nil, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	device := filepath.Join(t.TempDir(), "device")
+	relay.Post(t, exampleEvent+"\n")
+	run(t, `{"type":"a.b","payload":{}}`, "aepws", "emit", "-")
+	run(t, string(frame), "firehose", "publish", "-")
+	run(t, "", "device", "init", "--dir", device)
+	run(t, "", "device", "put", "--dir", device, "notes", "one", "{}")
+
+	// head closes the pipe after one line, and wants a quiet end with 0.
+	head := func(t *testing.T, args ...string) {
+		t.Helper()
+		cmd, stderr := cmdtest.Command(t, env, args...)
+		out, err := cmd.StdoutPipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
+			t.Fatalf("no first line: %v", err)
+		}
+		_ = out.Close()
+		ended := make(chan error, 1)
+		go func() { ended <- cmd.Wait() }()
+		if !poll.Check(t, "the command ends", func() bool { return len(ended) > 0 }) {
+			_ = cmd.Process.Kill()
+		}
+		if err := <-ended; err != nil {
+			t.Errorf("%v: %s", err, stderr)
+		}
+		for line := range strings.Lines(stderr.String()) {
+			usual := strings.Contains(line, "Ctrl-C to stop") || strings.Contains(line, "live from here")
+			if !usual {
+				t.Errorf("unexpected notice %q", line)
+			}
+		}
+	}
+	for name, args := range map[string][]string{
+		"tail":                  {"tail", "--since", "all"},
+		"tail --ws":             {"tail", "--since", "all", "--ws"},
+		"aepws tail":            {"aepws", "tail", "--cursor", "start:0"},
+		"aepws tail --count":    {"aepws", "tail", "--cursor", "start:0", "--count", "9"},
+		"firehose tail":         {"firehose", "tail", "--cursor", "0"},
+		"firehose tail --count": {"firehose", "tail", "--cursor", "0", "--count", "9"},
+		"sessions --watch":      {"sessions", "--watch"},
+		"device watch":          {"device", "watch", "--dir", device, "--after", "0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			head(t, args...)
+		})
+	}
+
+	// A run without a reader writes nothing, so the next one must print the event.
+	for name, args := range map[string][]string{
+		"tail":          {"tail", "--since", "all", "--state"},
+		"aepws tail":    {"aepws", "tail", "--cursor", "start:0", "--cursor-file"},
+		"firehose tail": {"firehose", "tail", "--cursor", "0", "--cursor-file"},
+	} {
+		t.Run(name+" saves only what it wrote", func(t *testing.T) {
+			t.Parallel()
+			file := filepath.Join(t.TempDir(), "cursor")
+			args := append(args, file)
+			cmd, stderr := cmdtest.Command(t, env, args...)
+			cmd.Stdout = brokenPipe(t)
+			if err := cmd.Run(); err != nil {
+				t.Fatalf("%v: %s", err, stderr)
+			}
+			before, _ := os.ReadFile(file) // may not exist yet
+			head(t, args...)
+			if after, err := os.ReadFile(file); err != nil || string(after) == string(before) {
+				t.Errorf("the cursor has not passed the written event: %q, %v", after, err)
+			}
+		})
+	}
+}
