@@ -38,6 +38,7 @@ func (l *link) check(ctx context.Context) (s relayState, err error) {
 	a, err := r.status(ctx)
 	if _, unknown := refused(err, http.StatusNotFound); unknown {
 		s.doubt = rel.Cursor != "" || rel.Acked
+		l.empty = l.healthy
 		return s, nil
 	}
 	switch {
@@ -57,6 +58,7 @@ func (l *link) check(ctx context.Context) (s relayState, err error) {
 			return s, err
 		}
 	}
+	l.empty = a.Events == 0
 	l.unpulled.Store(0)
 	if rel.Cursor == "" || l.forgot {
 		l.expected = a.Events

@@ -35,6 +35,7 @@ type link struct {
 	retried  bool  // damaged pages were requested again in this call
 	unknown  bool  // the last drain found that the relay has no such owner yet
 	healthy  bool  // /health was OK at the last check
+	empty    bool  // a check found no event of the owner
 	guard    loopGuard
 	learned  limits
 

@@ -149,6 +149,9 @@ func (p *puller) drain(ctx context.Context) (time.Duration, error) {
 	if err := l.synced(); err != nil {
 		return d.o.Pace, err
 	}
+	if l.empty {
+		d.WarnIfEmpty()
+	}
 	if p.waits && !l.unknown {
 		return 0, nil
 	}

@@ -31,6 +31,9 @@ type RekeyOptions struct {
 	// CloseFirst closes the old owner before anything is sent under the new one
 	// (D58). Until then, this device may have the only copy.
 	CloseFirst bool
+	// Given means that the user gave the credential, and may have mistyped it. Rekey
+	// then warns if the relays have no event of its owner (D38).
+	Given bool
 }
 
 // Rekey moves the device to a new owner, or to the one that another device has
@@ -70,7 +73,7 @@ func (d *Device) Rekey(ctx context.Context, credential string, o RekeyOptions) e
 	if o.CloseFirst {
 		_, closeErr = d.closeEverywhere(ctx, id, true)
 	}
-	if err := d.pushUnderNewOwner(ctx, o.Progress); err != nil || (closeErr != nil && d.directory().has(oldFile)) {
+	if err := d.pushUnderNewOwner(ctx, o.Progress, o.Given); err != nil || (closeErr != nil && d.directory().has(oldFile)) {
 		err = errors.Join(closeErr, err)
 		return fmt.Errorf("%w: %w", ErrRekeyPending, err)
 	}
@@ -121,9 +124,13 @@ func (d *Device) changeOwner(from, to *synccrypt.Identity, credential string) er
 
 // pushUnderNewOwner sends everything and closes the old owner, as far as the
 // relays allow.
-func (d *Device) pushUnderNewOwner(ctx context.Context, progress func(Progress)) error {
-	for range rekeyRounds {
-		_, err := d.Sync(ctx, SyncOptions{Progress: progress})
+func (d *Device) pushUnderNewOwner(ctx context.Context, progress func(Progress), given bool) error {
+	for round := range rekeyRounds {
+		report, err := d.Sync(ctx, SyncOptions{Progress: progress})
+		if given && round == 0 && report.newOwner {
+			d.o.Log.Warn("found no event of this owner at the relays: if another device already uses the new phrase or key, " +
+				"check the phrase, and re-key again with the right one")
+		}
 		if errors.Is(err, ErrNoRelays) {
 			return d.finishAlone(ctx)
 		}
@@ -156,7 +163,7 @@ func (d *Device) finishEarlier(ctx context.Context, o RekeyOptions) error {
 	}
 	missing := errNotSynced
 	if !o.NoPull {
-		missing = d.pushUnderNewOwner(ctx, o.Progress)
+		missing = d.pushUnderNewOwner(ctx, o.Progress, false)
 	}
 	if missing != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", ErrRekeyUnclosed, missing)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -56,7 +57,13 @@ type RelayReport struct {
 }
 
 // Report is what a Sync did, in the order of the relays.
-type Report struct{ Relays []RelayReport }
+type Report struct {
+	Relays []RelayReport
+
+	// newOwner reports whether no relay had an event of the owner before the Sync,
+	// leaving aside those that failed before they could tell.
+	newOwner bool
+}
 
 // Sync brings every relay and this device up to date, whatever back-off a relay
 // is in (D34). One relay's failure does not stop the others; the error joins
@@ -90,6 +97,8 @@ func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 	group.Wait()
 	_, err = d.applyDue()
 	localErr := errors.Join(dueErr, err, d.resolveDamaged())
+	report.newOwner = slices.ContainsFunc(links, func(l *link) bool { return l.empty }) &&
+		!slices.ContainsFunc(links, func(l *link) bool { return l.expected > 0 })
 	var errs []error
 	for i, l := range links {
 		r := l.conclude(o)
@@ -103,6 +112,18 @@ func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 		errs = append(errs, d.fetchMissing(ctx, progress))
 	}
 	return report, errors.Join(errs...)
+}
+
+// WarnIfEmpty logs a warning, once, if every relay was synced and none had an event
+// (D38). The device does not record whether its phrase was given or generated.
+func (d *Device) WarnIfEmpty() {
+	relays, err := d.store.Relays()
+	mayHaveEvents := func(rel devicestore.Relay) bool { return rel.SyncedAt.IsZero() || rel.Cursor != "" || rel.Acked }
+	if err != nil || len(relays) == 0 || slices.ContainsFunc(relays, mayHaveEvents) || d.warnedEmpty.Swap(true) {
+		return
+	}
+	d.o.Log.Warn("found no event of this owner at the relays: if you restored this device and expected data, " +
+		"check the phrase or key, and the relays' addresses")
 }
 
 // oneAtATime makes a callback safe for several goroutines.

@@ -251,7 +251,8 @@ func (r *deviceRun) rekey(ctx context.Context) error {
 	return r.with(func(d *device.Device) error {
 		old := d.OwnerID()
 		first := r.cmd.Bool(flagDeviceCloseFirst)
-		err := d.Rekey(ctx, secret, device.RekeyOptions{CloseOptions: r.closeOptions(first || r.cmd.Bool(flagDeviceNoPull)), CloseFirst: first})
+		closing := r.closeOptions(first || r.cmd.Bool(flagDeviceNoPull))
+		err := d.Rekey(ctx, secret, device.RekeyOptions{CloseOptions: closing, CloseFirst: first, Given: given})
 		r.line.end()
 		if d.OwnerID() == old {
 			return err

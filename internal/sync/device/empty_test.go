@@ -1,0 +1,35 @@
+package device
+
+import (
+	"bytes"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+)
+
+// phraseWarnings counts the log lines that ask to check the phrase.
+type phraseWarnings struct{ atomic.Int64 }
+
+func (w *phraseWarnings) Write(line []byte) (int, error) {
+	w.Add(int64(bytes.Count(line, []byte("check the phrase"))))
+	return len(line), nil
+}
+
+// D38: Follow warns once if it finds no event of its owner.
+func TestFollowWarnsIfEmpty(t *testing.T) {
+	t.Parallel()
+	a, _, _, _, s := pairOn(t)
+	var warnings phraseWarnings
+	o := a.o
+	o.Log = slog.New(slog.NewTextHandler(&warnings, nil))
+	d := makeDevice(t, owner(t), "mistyped", o)
+	join(t, d, s.url)
+	follow(t, d, 0)
+	poll.Until(t, "the warning", func() bool { return warnings.Load() > 0 })
+	d.WarnIfEmpty()
+	if n := warnings.Load(); n != 1 {
+		t.Errorf("%d warnings, want 1", n)
+	}
+}

@@ -1,0 +1,49 @@
+package synccmd
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const checkPhrase = "no event of this owner.*check the phrase"
+
+// wantNoDoubt runs a command that must succeed without doubting the phrase.
+func wantNoDoubt(t *testing.T, dir, stdin, command string) string {
+	t.Helper()
+	o := deviceIn(t, dir, stdin, strings.Fields(command)...)
+	if o.Code != exitOK || strings.Contains(o.Stderr, "check the phrase") {
+		t.Errorf("%s: exit %d, %q", command, o.Code, o.Stderr)
+	}
+	return o.Stdout
+}
+
+// Covers D38.
+func TestRestoreWithMistypedKey(t *testing.T) {
+	_, url := syncRelay(t, t.TempDir())
+	_, empty := syncRelay(t, t.TempDir())
+	wantNoDoubt(t, restored(t, "laptop", url), "", "put notes a {} --sync")
+	wantNoDoubt(t, restored(t, "right", empty, url), "", "sync")
+
+	dir := filepath.Join(t.TempDir(), "wrong")
+	mustDevice(t, dir, testKey, "restore", "--phrase-file", "-", "--relay", url)
+	expect(t, dir, "", "sync", exitOK, "received 0", checkPhrase)
+	expect(t, dir, "", "sync --json", exitOK, `"ok": true`, checkPhrase)
+}
+
+// Covers D38.
+func TestRekeyWithMistypedKey(t *testing.T) {
+	_, url := syncRelay(t, t.TempDir())
+	_, empty := syncRelay(t, t.TempDir())
+	one, right, wrong := restored(t, "one", url), restored(t, "right", empty, url), restored(t, "wrong", url)
+	mustDevice(t, one, "", "put", "notes", "a", "{}", "--sync")
+	mustDevice(t, wrong, "", "put", "notes", "b", "{}")
+	phrase := wantNoDoubt(t, one, "", "rekey")
+	wantNoDoubt(t, right, phrase, "rekey --phrase-file -")
+	expect(t, wrong, testKey, "rekey --phrase-file -", exitOK, "^$", checkPhrase)
+
+	// The advice reunites the devices.
+	wantNoDoubt(t, wrong, phrase, "rekey --phrase-file -")
+	mustDevice(t, one, "", "sync")
+	mustDevice(t, one, "", "get", "notes", "b")
+}
