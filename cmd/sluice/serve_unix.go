@@ -52,7 +52,6 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 		doubts = []string{service.Hint}
 	}
 	doubts = append(doubts, a.Misspelled(cmd)...)
-	warnings := append(cmdline.Warnings(cmd), doubts...)
 	starts := !cmd.Bool(flagCheck) && !cmd.Bool(flagPrintConfig)
 	sockets := a.inheritedSockets
 	containerLimit := memory.ContainerLimit()
@@ -61,6 +60,8 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 		containerLimit = 0 // the service runs in another cgroup
 	}
 	cfg, err := a.configure(cmd, sockets, containerLimit)
+	doubts = append(doubts, a.unknownVariables(cmd, cfg)...)
+	warnings := append(cmdline.Warnings(cmd), doubts...)
 	if err != nil {
 		cmdline.Warn(cmd, doubts...)
 		if unit != nil {
