@@ -60,7 +60,7 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 		containerLimit = 0 // the service runs in another cgroup
 	}
 	cfg, err := a.configure(cmd, sockets, containerLimit)
-	doubts = append(doubts, a.unknownVariables(cmd, cfg)...)
+	doubts = append(doubts, a.unknownVariables(cmd, cfg.Serves)...)
 	warnings := append(cmdline.Warnings(cmd), doubts...)
 	if err != nil {
 		cmdline.Warn(cmd, doubts...)

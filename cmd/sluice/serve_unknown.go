@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v3"
-
-	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 var (
@@ -24,8 +22,8 @@ var (
 
 // unknownVariables returns a warning for each variable that no command's help names,
 // except those that Misspelled reports (R1344). A warning never quotes a value.
-func (a *app) unknownVariables(serve *cli.Command, cfg config.Config) (warnings []string) {
-	var help []string
+func (a *app) unknownVariables(serve *cli.Command, serves func(surface string) bool) (warnings []string) {
+	help := a.Misspelled(serve)
 	_ = serve.Root().Walk(func(cmd *cli.Command) error { // the visitor never fails
 		help = append(help, cmd.Description)
 		for _, f := range cmd.Flags {
@@ -35,7 +33,6 @@ func (a *app) unknownVariables(serve *cli.Command, cfg config.Config) (warnings 
 		}
 		return nil
 	})
-	help = append(help, a.Misspelled(serve)...)
 	named := strings.FieldsFunc(strings.Join(help, " "), func(c rune) bool { return c != '_' && (c < 'A' || c > 'Z') && (c < '0' || c > '9') })
 	for _, pair := range a.Environ {
 		match := relayVariable.FindStringSubmatch(pair)
@@ -43,12 +40,10 @@ func (a *app) unknownVariables(serve *cli.Command, cfg config.Config) (warnings 
 			continue
 		}
 		name, prefix := match[1], match[2]
-		// Other programs use these two prefixes as well.
-		foreign := (prefix == "SYNC" || prefix == "FIREHOSE") && !cfg.Serves(strings.ToLower(prefix))
+		foreign := (prefix == "SYNC" || prefix == "FIREHOSE") && !serves(strings.ToLower(prefix)) // other programs use these too
 		if !foreign && !developerVariable.MatchString(name) && !slices.Contains(named, name) {
 			warnings = append(warnings, name+" is not a setting and is ignored; see sluice serve --help")
 		}
 	}
-	slices.Sort(warnings)
-	return slices.Compact(warnings)
+	return slices.Compact(slices.Sorted(slices.Values(warnings)))
 }
