@@ -59,6 +59,9 @@ func (l *link) check(ctx context.Context) (s relayState, err error) {
 		}
 	}
 	l.empty = a.Events == 0
+	if !l.empty && !rel.Acked {
+		l.d.foundEvents.Store(true)
+	}
 	l.unpulled.Store(0)
 	if rel.Cursor == "" || l.forgot {
 		l.expected = a.Events

@@ -91,7 +91,7 @@ type Device struct {
 	id           atomic.Pointer[synccrypt.Identity]
 	schema       atomic.Int64 // the stored schema version, as last read
 	warnedBehind atomic.Bool  // the warning about a clock that is behind was logged
-	warnedEmpty  atomic.Bool  // WarnIfEmpty has logged its warning
+	foundEvents  atomic.Bool  // a check has found events that the device had not pushed
 
 	mu sync.Mutex
 	// Guarded by mu.

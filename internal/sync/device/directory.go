@@ -21,6 +21,7 @@ const (
 	nextFile       = "credential.next" // the new owner during a re-key
 	oldFile        = "credential.old"  // the previous owner, until it is closed
 	writtenFile    = "credential.tmp"  // one that is being written
+	restoredFile   = "restored"        // empty; there from a restore until the first sync
 	chunksDir      = "chunks"
 )
 

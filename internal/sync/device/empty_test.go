@@ -25,10 +25,13 @@ func TestFollowWarnsIfEmpty(t *testing.T) {
 	o := a.o
 	o.Log = slog.New(slog.NewTextHandler(&warnings, nil))
 	d := makeDevice(t, owner(t), "mistyped", o)
+	if err := d.NoteRestored(); err != nil {
+		t.Fatal(err)
+	}
 	join(t, d, s.url)
 	follow(t, d, 0)
 	poll.Until(t, "the warning", func() bool { return warnings.Load() > 0 })
-	d.WarnIfEmpty()
+	d.checkPhraseOnceAllSynced()
 	if n := warnings.Load(); n != 1 {
 		t.Errorf("%d warnings, want 1", n)
 	}

@@ -149,9 +149,7 @@ func (p *puller) drain(ctx context.Context) (time.Duration, error) {
 	if err := l.synced(); err != nil {
 		return d.o.Pace, err
 	}
-	if l.empty {
-		d.WarnIfEmpty()
-	}
+	d.checkPhraseOnceAllSynced()
 	if p.waits && !l.unknown {
 		return 0, nil
 	}

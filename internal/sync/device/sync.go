@@ -107,23 +107,14 @@ func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 			errs = append(errs, fmt.Errorf("%s: %w", r.Relay, r.Err))
 		}
 	}
+	if report.newOwner || len(errs) == 0 {
+		d.checkPhrase(report.newOwner)
+	}
 	errs = append(errs, localErr)
 	if o.Blobs && ctx.Err() == nil {
 		errs = append(errs, d.fetchMissing(ctx, progress))
 	}
 	return report, errors.Join(errs...)
-}
-
-// WarnIfEmpty logs a warning, once, if every relay was synced and none had an event
-// (D38). The device does not record whether its phrase was given or generated.
-func (d *Device) WarnIfEmpty() {
-	relays, err := d.store.Relays()
-	mayHaveEvents := func(rel devicestore.Relay) bool { return rel.SyncedAt.IsZero() || rel.Cursor != "" || rel.Acked }
-	if err != nil || len(relays) == 0 || slices.ContainsFunc(relays, mayHaveEvents) || d.warnedEmpty.Swap(true) {
-		return
-	}
-	d.o.Log.Warn("found no event of this owner at the relays: if you restored this device and expected data, " +
-		"check the phrase or key, and the relays' addresses")
 }
 
 // oneAtATime makes a callback safe for several goroutines.

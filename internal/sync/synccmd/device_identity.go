@@ -162,6 +162,9 @@ func (r *deviceRun) restore(ctx context.Context) error {
 	if _, err := r.create(secret); err != nil {
 		return err
 	}
+	if err := r.with((*device.Device).NoteRestored); err != nil {
+		return err
+	}
 	r.say("next: \"sluice device sync\" fetches the rows, with --blobs the files too")
 	return nil
 }

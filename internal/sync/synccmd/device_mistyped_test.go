@@ -22,13 +22,16 @@ func wantNoDoubt(t *testing.T, dir, stdin, command string) string {
 func TestRestoreWithMistypedKey(t *testing.T) {
 	_, url := syncRelay(t, t.TempDir())
 	_, empty := syncRelay(t, t.TempDir())
-	wantNoDoubt(t, restored(t, "laptop", url), "", "put notes a {} --sync")
-	wantNoDoubt(t, restored(t, "right", empty, url), "", "sync")
+	expect(t, justRestored(t, "writer", url), "", "put notes a {} --sync", exitOK, "", checkPhrase)
+	generated := filepath.Join(t.TempDir(), "generated")
+	mustDevice(t, generated, "", "init", "--relay", url)
+	wantNoDoubt(t, generated, "", "sync")
+	wantNoDoubt(t, justRestored(t, "right", empty, url), "", "sync")
 
 	dir := filepath.Join(t.TempDir(), "wrong")
 	mustDevice(t, dir, testKey, "restore", "--phrase-file", "-", "--relay", url)
 	expect(t, dir, "", "sync", exitOK, "received 0", checkPhrase)
-	expect(t, dir, "", "sync --json", exitOK, `"ok": true`, checkPhrase)
+	wantNoDoubt(t, dir, "", "sync")
 }
 
 // Covers D38.

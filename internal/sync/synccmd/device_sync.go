@@ -69,7 +69,6 @@ func (r *deviceRun) syncNow(ctx context.Context, d *device.Device) error {
 	if len(report.Relays) == 0 {
 		return err
 	}
-	d.WarnIfEmpty()
 	var printed error
 	switch {
 	case r.cmd.Name != "sync": // standard output belongs to the command that was given --sync

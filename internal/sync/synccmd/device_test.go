@@ -55,8 +55,18 @@ func mustDevice(t *testing.T, dir, stdin string, args ...string) string {
 	return o.Stdout
 }
 
-// restored makes a device of the test's owner.
+// restored makes a device of the test's owner, which may be the first, and does not warn of that.
 func restored(t *testing.T, name string, relays ...string) (dir string) {
+	t.Helper()
+	dir = justRestored(t, name, relays...)
+	if err := os.Remove(filepath.Join(dir, "restored")); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// justRestored makes a device as "restore" leaves it.
+func justRestored(t *testing.T, name string, relays ...string) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), name)
 	args := []string{"restore", "--name", name, "--phrase-file", "-"}
