@@ -123,6 +123,7 @@ dist: $(NFPM) ## build archives, .deb, .rpm, container root and the clients' pac
 
 .PHONY: dist-clients
 dist-clients: ## build only the JavaScript and Python clients' packages in dist/, in seconds and without Go
+	@rm -f dist/sluice-relay-client-*.tgz dist/sluice_client-*.whl
 	@version=$$(VERSION='$(VERSION)' .ci/packaging/version) && .ci/packaging/clients "$$version" dist
 	@ls dist/sluice*client-*
 
