@@ -60,7 +60,7 @@ func (l *link) check(ctx context.Context) (s relayState, err error) {
 	}
 	l.empty = a.Events == 0
 	if !l.empty && !rel.Acked {
-		l.d.foundEvents.Store(true)
+		l.d.checkPhrase(false) // they are not its own
 	}
 	l.unpulled.Store(0)
 	if rel.Cursor == "" || l.forgot {

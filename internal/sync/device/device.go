@@ -91,7 +91,6 @@ type Device struct {
 	id           atomic.Pointer[synccrypt.Identity]
 	schema       atomic.Int64 // the stored schema version, as last read
 	warnedBehind atomic.Bool  // the warning about a clock that is behind was logged
-	foundEvents  atomic.Bool  // a check has found events that the device had not pushed
 
 	mu sync.Mutex
 	// Guarded by mu.

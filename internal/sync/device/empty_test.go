@@ -36,3 +36,25 @@ func TestFollowWarnsIfEmpty(t *testing.T) {
 		t.Errorf("%d warnings, want 1", n)
 	}
 }
+
+// D38: another device's rows prove the phrase, even if this one has pushed first.
+func TestFollowDoesNotWarnAfterAnEarlyPush(t *testing.T) {
+	t.Parallel()
+	a, b, _, _, _ := pairOn(t)
+	var warnings phraseWarnings
+	b.o.Log = slog.New(slog.NewTextHandler(&warnings, nil))
+	put(t, a, "theirs", "x")
+	synced(t, a)
+	put(t, b, "own", "x")
+	if err := b.newLink(relayOf(t, b), false, nil).push(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := b.NoteRestored(); err != nil {
+		t.Fatal(err)
+	}
+	follow(t, b, 0)
+	poll.Until(t, "the verdict", func() bool { return !b.directory().has(restoredFile) })
+	if n := warnings.Load(); n != 0 {
+		t.Errorf("%d warnings", n)
+	}
+}

@@ -67,6 +67,7 @@ type relaySignals struct {
 // becomes unusable. A second follower on the directory is safe, but doubles the
 // requests.
 func (d *Device) Follow(ctx context.Context, o FollowOptions) error {
+	d.trustUsedPhrase()
 	if _, err := d.identity(); err != nil {
 		return err
 	}

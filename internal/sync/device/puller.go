@@ -134,6 +134,9 @@ func (p *puller) drain(ctx context.Context) (time.Duration, error) {
 		err = l.verifyUploads(ctx)
 	}
 	p.tell(l.report.Rows > before)
+	if before == 0 && l.report.Rows > 0 { // the check cannot tell if the pusher was first
+		d.checkPhrase(false)
+	}
 	if again > 0 || l.forgot || verifies {
 		l.forgot = false
 		poke(p.push)

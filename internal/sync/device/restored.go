@@ -13,7 +13,7 @@ func (d *Device) NoteRestored() error {
 	return os.WriteFile(d.directory().path(restoredFile), nil, 0o600)
 }
 
-// checkPhrase takes the result of a sync. Only the first of a restored device counts.
+// checkPhrase takes what a relay has shown. Only the first verdict after a restore counts.
 func (d *Device) checkPhrase(isNewOwner bool) {
 	isFirst := os.Remove(d.directory().path(restoredFile)) == nil
 	if isFirst && isNewOwner {
@@ -29,6 +29,14 @@ func (d *Device) checkPhraseOnceAllSynced() {
 	relays, err := d.store.Relays()
 	isPending := func(rel devicestore.Relay) bool { return rel.SyncedAt.IsZero() }
 	if err == nil && !slices.ContainsFunc(relays, isPending) {
-		d.checkPhrase(!d.foundEvents.Load())
+		d.checkPhrase(true)
+	}
+}
+
+// trustUsedPhrase covers a device that an older release has synced since the restore.
+func (d *Device) trustUsedPhrase() {
+	relays, _ := d.store.Relays() // without them, a warning is the worst outcome
+	if slices.ContainsFunc(relays, func(rel devicestore.Relay) bool { return rel.Cursor != "" }) {
+		d.checkPhrase(false)
 	}
 }

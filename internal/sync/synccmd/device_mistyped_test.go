@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 const checkPhrase = "no event of this owner.*check the phrase"
@@ -27,6 +29,15 @@ func TestRestoreWithMistypedKey(t *testing.T) {
 	mustDevice(t, generated, "", "init", "--relay", url)
 	wantNoDoubt(t, generated, "", "sync")
 	wantNoDoubt(t, justRestored(t, "right", empty, url), "", "sync")
+
+	// One relay has the events, and the empty one is reached only later.
+	down := "http://127.0.0.1:" + testrelay.FixedPort(t)
+	late := justRestored(t, "late", url, down)
+	deviceIn(t, late, "", "sync")
+	mustDevice(t, late, "", "relay", "add", empty)
+	if o := deviceIn(t, late, "", "sync"); strings.Contains(o.Stderr, "check the phrase") {
+		t.Errorf("a device that has rows warns: %q", o.Stderr)
+	}
 
 	dir := filepath.Join(t.TempDir(), "wrong")
 	mustDevice(t, dir, testKey, "restore", "--phrase-file", "-", "--relay", url)
