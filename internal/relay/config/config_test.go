@@ -85,16 +85,15 @@ func TestDefaults(t *testing.T) {
 		},
 		Sync: syncserver.DefaultConfig(), Firehose: firehoseserver.DefaultSettings(), AEPWS: aepwsserver.DefaultSettings(),
 	}
-	if got := mustRead(t); !reflect.DeepEqual(got.values(), want) {
-		t.Errorf("got %v, want %v", got, want)
+	wantValues(t, mustRead(t), want, "for a new setting, add its default to want in this test")
+	if t.Failed() {
+		return
 	}
 	var empty []string // R11: set but empty is unset
 	for _, v := range Variables() {
 		empty = append(empty, v.Env+"=")
 	}
-	if got := mustRead(t, empty...); !reflect.DeepEqual(got.values(), want) {
-		t.Errorf("all empty: got %v, want %v", got, want)
-	}
+	wantValues(t, mustRead(t, empty...), want, "an empty variable must count as unset")
 }
 
 func TestEveryVariableIsRead(t *testing.T) {
@@ -178,9 +177,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 			StrictTypes: true, ExtraTypes: []string{"a.b", "c.d"}, AcceptFragments: false,
 		},
 	}
-	if !reflect.DeepEqual(got.values(), want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
+	wantValues(t, got, want, "for a new setting, set its variable in this test, and add the value to want")
 	if !mustRead(t, "AEP_ORIGINS=*").AnyOrigin {
 		t.Error("AEP_ORIGINS=* is not any origin")
 	}

@@ -193,9 +193,7 @@ AEPWS_STRICT_TYPES=0
 AEPWS_EXTRA_TYPES=a.b,c.d
 AEPWS_FRAGMENTS=accept
 `
-	if got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
+	wantLines(t, got, want, "for a new setting, add its line to want in this test")
 	if got := mustRead(t, "AEP_ORIGINS=*").String(); !strings.Contains(got, "AEP_ORIGINS=*\nAEP_TOKEN=(unset)\n") {
 		t.Errorf("got\n%s", got)
 	}
