@@ -160,6 +160,14 @@ cross: ## check that sluice compiles and links for macOS, Windows and Linux on A
 		[ $$GOOS != darwin ] || $(GO) vet $(UNOPTIMIZED_ALL) $(CROSS_VET) || exit 1; \
 	done
 
+# The packages that have files for some systems only.
+SYSTEM_PACKAGES = $(sort $(dir $(shell grep -rl --include='*.go' --exclude='*_test.go' --exclude-dir=testrig '^//go:build' ./cmd ./engine ./internal)))
+
+.PHONY: cross-quick
+cross-quick: ## check that the packages with code for macOS or Windows compile there
+	GOOS=darwin GOARCH=arm64 $(GO) build $(UNOPTIMIZED_ALL) $(SYSTEM_PACKAGES)
+	GOOS=windows GOARCH=amd64 $(GO) build $(UNOPTIMIZED_ALL) $(SYSTEM_PACKAGES)
+
 # On Arm itself, run "make test-arm EMULATOR=".
 EMULATOR ?= qemu-aarch64
 ARM := GOOS=linux GOARCH=arm64
@@ -240,7 +248,6 @@ test-more: ## run the tests with old releases, and the slow suites of whole prog
 	@$(TEST) $(filter $(addprefix ./,$(MORE_SUITES)),$(PACKAGES))
 	@$(TEST) -run $(OLD_RELEASE) $(OLD_RELEASE_TESTS)
 
-# CI leaves the benchmark suite to "make test-slow".
 SUITES ?= $(BENCH_SUITE) $(FAULT_SUITES)
 
 .PHONY: test-faults
@@ -269,8 +276,9 @@ test-tls: $(NATS) ## run the contract tests, the WebSocket cases and the live ch
 	SLUICE_TEST_TLS=1 $(MAKE) conformance
 
 # Outside internal/aep/history/cluster, a test that needs NATS has "Cluster" in its name.
-CLUSTER_TESTS = $(filter-out ./internal/aep/history/cluster/,$(sort $(dir \
-	$(shell grep -rl --include='*_test.go' --exclude-dir=containers '/internal/testrig/natstest"' ./bench ./cmd ./internal))))
+packages-with = $(sort $(dir $(shell grep -rl --include='*_test.go' $(1) ./bench ./cmd ./internal)))
+CLUSTER_TESTS = $(filter-out ./internal/aep/history/cluster/,\
+	$(filter $(call packages-with,'/internal/testrig/natstest"'),$(call packages-with,'^func Test.*Cluster')))
 
 .PHONY: test-cluster
 test-cluster: $(NATS) ## run the tests that need NATS servers (builds nats-server once)
@@ -323,29 +331,11 @@ NO_RACE += internal/adapter/install internal/admin/doctor
 race-short: $(NATS) ## run most packages' short tests with the race detector (builds nats-server once)
 	@$(WITH_NATS) CGO_ENABLED=1 $(GO) test $(RACE) -short -timeout $(TIMEOUT) $(call except,$(NO_RACE))
 
-.PHONY: test-slow
-test-slow: ## run what CI has no time for; do this before a release (several hours on two cores)
-	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m OVERLAP=
-	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
-	$(MAKE) test-suites
-	SLUICE_SLOW=1 $(MAKE) test-cluster TIMEOUT=20m
-	$(MAKE) test-acme
-	$(MAKE) test-secrets
-	$(MAKE) cross
-	$(MAKE) test-portable
-	$(MAKE) test-arm
-	$(MAKE) test-tls
-	$(MAKE) fuzz
-	$(MAKE) microbench BENCHTIME=1x
-	SLUICE_SLOW=1 $(MAKE) test-clients TIMEOUT=30m
-	$(MAKE) test-recipes
-	$(MAKE) test-mutations
-	$(MAKE) test-rivals
-	$(MAKE) bench-quick
-	$(MAKE) test-backup
-	SLUICE_SLOW=1 $(MAKE) test-install
-	SLUICE_SLOW=1 $(MAKE) test-deploy
-	$(MAKE) dist
+.PHONY: stress
+stress: ## repeat the Go tests that were added or changed since revision BASE, COUNT times and under load (needs git)
+	@GO='$(GO)' .ci/stress '$(BASE)' '$(COUNT)' '$(TIMEOUT)'
+
+include .ci/steps.mk
 
 .PHONY: test-recipes
 test-recipes: ## run the recipes of docs/reference/ask.md with the real frameworks (needs Node, npm)
@@ -469,7 +459,7 @@ conformance: sluice $(NATS) ## run the public live checker against bin/sluice (n
 .PHONY: test-own-clients
 test-own-clients: bun ## run one suite against the clients for Go, JavaScript and Python (needs npm; Node 22 and Python, or micromamba)
 	PATH='$(abspath $(PEERS))/node_modules/.bin':"$$PATH" SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
-		.ci/node .ci/python $(GO) test -count=1 -timeout $(TIMEOUT) -run '$(value RUN)' ./internal/test/clients/...
+		.ci/node .ci/python $(GO) test -count=1 -timeout $(TIMEOUT) $(CLIENT_FLAGS) -run '$(value RUN)' ./internal/test/clients/...
 
 # The tests install the clients once, at pinned versions, and say why if they are
 # skipped: that is why -v is there.

@@ -13,6 +13,11 @@ jobs:
     permissions:
       contents: read
 
+  test-slow:
+    uses: ./.github/workflows/nightly.yml
+    permissions:
+      contents: read
+
   vulnerabilities:
     uses: ./.github/workflows/vulnerabilities.yml
     permissions:
@@ -45,7 +50,7 @@ jobs:
           retention-days: 7
 
   image:
-    needs: [test, vulnerabilities, dist]
+    needs: [test, test-slow, vulnerabilities, dist]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:

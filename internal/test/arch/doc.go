@@ -9,6 +9,7 @@
 //     package map of ARCHITECTURE.md. floors_test.go has the order within
 //     internal. A new arrow is a change to the table and to the map.
 //   - Suites: nothing outside a suite imports it. Shared code is in internal/testrig.
+//   - CI: a step of .ci/steps.mk runs each package's tests.
 //   - Python: the modules of the Python client have no import cycle.
 //   - Documents: every path that README.md, ARCHITECTURE.md, CHANGELOG.md or
 //     a file under docs names exists.
