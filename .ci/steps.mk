@@ -47,7 +47,7 @@ alternatives = ^($(subst $() ,|,$(strip $(1))))$$
 
 ci-test-clients: export SLUICE_CLIENTS = $(CURDIR)/bench/out/clients
 ci-test-clients:
-	$(MAKE) test-own-clients CLIENT_FLAGS='-parallel=4 -skip=/^bun'
+	$(MAKE) test-own-clients CLIENT_FLAGS='-parallel=4 -skip=/^bun' TIMEOUT=20m
 	$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/auth/e2e/interop
 	$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestBoard$$/$(call alternatives,$(CI_BOARD))' ./internal/aep/e2e/board
 	.ci/node $(GO) test -count=1 -v -timeout $(TIMEOUT) -skip '^TestChatInNext$$' ./internal/aep/e2e/chat
@@ -65,7 +65,9 @@ test-slow: ## run what CI has no time for; do this before a release (several hou
 ci-slow-test:
 	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m OVERLAP=
 
+# Only race-short has NATS.
 ci-slow-race:
+	$(MAKE) race-short
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
 
 ci-slow-suites:

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -17,7 +18,8 @@ func output(t *testing.T, name string, args ...string) string {
 		t.Skip(cmd.Err)
 	}
 	cmd.Dir = root(t)
-	cmd.Env = append(os.Environ(), "MAKEFLAGS=--no-print-directory")
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "PKG=") })
+	cmd.Env = append(cmd.Env, "MAKEFLAGS=--no-print-directory")
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%s: %v", cmd, err)
