@@ -160,13 +160,13 @@ cross: ## check that sluice compiles and links for macOS, Windows and Linux on A
 		[ $$GOOS != darwin ] || $(GO) vet $(UNOPTIMIZED_ALL) $(CROSS_VET) || exit 1; \
 	done
 
-# The packages that have files for some systems only.
+# The packages that have files for some systems only. Windows has no relay, and so no netloop.
 SYSTEM_PACKAGES = $(sort $(dir $(shell grep -rl --include='*.go' --exclude='*_test.go' --exclude-dir=testrig '^//go:build' ./cmd ./engine ./internal)))
 
 .PHONY: cross-quick
 cross-quick: ## check that the packages with code for macOS or Windows compile there
 	GOOS=darwin GOARCH=arm64 $(GO) build $(UNOPTIMIZED_ALL) $(SYSTEM_PACKAGES)
-	GOOS=windows GOARCH=amd64 $(GO) build $(UNOPTIMIZED_ALL) $(SYSTEM_PACKAGES)
+	GOOS=windows GOARCH=amd64 $(GO) build $(UNOPTIMIZED_ALL) $(filter-out ./engine/netloop/,$(SYSTEM_PACKAGES))
 
 # On Arm itself, run "make test-arm EMULATOR=".
 EMULATOR ?= qemu-aarch64
