@@ -37,6 +37,13 @@ func (e *Env) Misspelled(cmd *cli.Command) (warnings []string) {
 	return slices.Compact(warnings)
 }
 
+// IsExpected reports whether a NAME=value is a service link of Kubernetes, or a
+// variable that any command of the program knows.
+func IsExpected(cmd *cli.Command, pair string) bool {
+	name, _, _ := strings.Cut(pair, "=")
+	return serviceLink.MatchString(pair) || knowsVariable(cmd.Root(), name)
+}
+
 // variablesIn returns the words in the commands' help that look like variables.
 func variablesIn(commands ...*cli.Command) (names []string) {
 	for _, cmd := range commands {
