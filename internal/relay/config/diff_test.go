@@ -25,7 +25,8 @@ func differing(got, want string) string {
 // wantValues is wantLines for the fields of two configurations.
 func wantValues(t *testing.T, got, want flat, remedy string) {
 	t.Helper()
-	if got = got.values(); !reflect.DeepEqual(got, want) {
+	got = got.values()
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%s\n%s", remedy, differing(fieldLines("", reflect.ValueOf(got)), fieldLines("", reflect.ValueOf(want))))
 	}
 }
