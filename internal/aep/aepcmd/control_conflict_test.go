@@ -127,10 +127,20 @@ func TestADenialOfAForgedTextIsSentAgain(t *testing.T) {
 	s.publish(questionLine("q", 2000, "redacted", "git log"))
 	s.emit("ab1", "control.rejected", `"cause":"c1","sluicereason":"question-differs","capture":"none"`)
 	s.run("control respond --session ab1 --attention q --option deny --id c1", cmdline.ExitOK, "^accepted\n$", "may be forged")
-	var last struct{ Data json.RawMessage }
-	all := s.targets["ab1"].Received()
-	if err := json.Unmarshal([]byte(all[len(all)-1]), &last); err != nil || string(last.Data) != `{"answer":{"option":"deny"}}` {
-		t.Errorf("sent %s last: %v", last.Data, err)
+	// The rejection is there in advance, so the second connection may overtake the first answer.
+	sent := map[string]string{}
+	for _, text := range s.targets["ab1"].Received() {
+		var command struct {
+			ID   string
+			Data json.RawMessage
+		}
+		if err := json.Unmarshal([]byte(text), &command); err != nil {
+			t.Fatal(err)
+		}
+		sent[command.ID] = string(command.Data)
+	}
+	if sent["c1-unbound"] != `{"answer":{"option":"deny"}}` {
+		t.Errorf("sent %q", sent)
 	}
 }
 
