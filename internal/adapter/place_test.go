@@ -286,7 +286,7 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 		"a living process":                {process: hooks.Process{PID: os.Getpid(), Start: thisProcess(t).Start}},
 		"a recent hook":                   {recent: true},
 		"in the foreground":               {foreground: true},
-		"a sandbox that is the first":     {first: true, stranded: true},
+		"the first, with only loopback":   {first: true},
 		"a machine's only adapter":        {first: true, network: true, mainRuns: true},
 		"a second machine":                {network: true},
 		"a container beside the main one": {network: true, mainRuns: true, stranded: true},
