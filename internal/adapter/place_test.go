@@ -279,7 +279,7 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 	for name, c := range map[string]struct {
 		process                                    hooks.Process
 		foreground, first, relay, recent, stranded bool
-		network, mainRuns                          bool
+		network, mainRan, mainRuns                 bool
 	}{
 		"a sandbox":                       {stranded: true},
 		"an earlier sandbox's process":    {process: hooks.Process{PID: 2, Start: "1@elsewhere"}, stranded: true},
@@ -290,6 +290,7 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 		"a machine's only adapter":        {first: true, network: true, mainRuns: true},
 		"a second machine":                {network: true},
 		"a container beside the main one": {network: true, mainRuns: true, stranded: true},
+		"a container after the main one":  {network: true, mainRan: true, stranded: true},
 		"with a relay":                    {relay: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -298,19 +299,26 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 				r.withRelay(testToken)
 			}
 			r.cfg.Detached = !c.foreground
+			startMain := func(runs bool) (stop func()) {
+				if !runs {
+					return func() {}
+				}
+				must(t, makeDir(r.cfg.Dir))
+				unlock, err := platform.LockPath(r.cfg.Dir, platform.Exclusive, 0)
+				must(t, err)
+				return unlock
+			}
+			stopMain := startMain(c.mainRan)
 			s := adopter(r)
+			stopMain()
 			s.runDir = here().subdir(r.cfg.Dir)
 			if c.first {
 				s.runDir = r.cfg.Dir
 			}
 			defer s.closeWorkers()
 			setNetwork(t, c.network)
-			if c.mainRuns {
-				must(t, makeDir(r.cfg.Dir))
-				unlock, err := platform.LockPath(r.cfg.Dir, platform.Exclusive, 0)
-				must(t, err)
-				defer unlock()
-			}
+			stopMain = startMain(c.mainRuns)
+			defer stopMain()
 			origin, err := json.Marshal(hooks.Origin{Process: c.process})
 			must(t, err)
 			hook := httptest.NewRequest(http.MethodPost, "/", payload("SessionStart", ""))

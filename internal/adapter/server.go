@@ -55,6 +55,7 @@ type server struct {
 	cfg      Config
 	self     Instance
 	runDir   string // see RunDir
+	sawMain  bool   // the state directory was visibly locked at the start
 	label    label
 	relay    *client.Relay
 	redactor *redactor
@@ -124,7 +125,7 @@ func newServer(cfg Config, stop context.CancelFunc) (*server, error) {
 	relay = cfg.withToken(relay)
 	guard, err := auth.NewGuard(nil, false, true)
 	return &server{
-		cfg: cfg, relay: relay, redactor: newRedactor(cfg), guard: guard, stop: stop,
+		cfg: cfg, relay: relay, redactor: newRedactor(cfg), guard: guard, stop: stop, sawMain: isLocked(cfg.Dir),
 		exports: make(chan struct{}, maxOpenExports), workers: map[string]*worker{},
 	}, err
 }
