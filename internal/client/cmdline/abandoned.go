@@ -2,8 +2,10 @@ package cmdline
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -44,7 +46,9 @@ func (e *Env) UntilAbandoned(ctx context.Context) (context.Context, context.Canc
 func (e *Env) UntilReaderGone(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	if stdout, ok := e.Stdout.(*os.File); ok {
-		go cancelWhen(ctx, cancel, func() bool { return platform.ReaderGone(stdout) })
+		link, _ := os.Readlink(fmt.Sprint("/proc/self/fd/", stdout.Fd())) // only Linux tells
+		isNamed := filepath.IsAbs(link)                                   // so another reader may open it
+		go cancelWhen(ctx, cancel, func() bool { return !isNamed && platform.ReaderGone(stdout) })
 	}
 	return ctx, cancel
 }
