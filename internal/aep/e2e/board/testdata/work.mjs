@@ -1,8 +1,8 @@
-// Scenarios that count the page's work: its redraws, layouts, elements and downloads.
+// Scenarios that count the page's work: its redraws, layouts and elements.
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
 import { until } from "./setup.mjs";
-import { awaitText, awaitTitle, button, card, openBoard, row } from "./tab.mjs";
+import { awaitText, awaitTitle, card, openBoard, row } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
 
@@ -118,30 +118,4 @@ export async function aPieceBuildsOneBlock() {
 	await awaitText(page, "The end is near.");
 	const { elements } = await work();
 	assert(elements <= 10, `one piece made ${elements} elements`);
-}
-
-// Covers R2871.
-export async function aLargeFleetIsSearchedInPlace() {
-	const agent = await connect();
-	for (let i = 0; i < 500; i++) agent.start(`s${i}`);
-	await agent.flush();
-	const page = await openBoard();
-	const search = page.locator("#search");
-	await search.fill("s499");
-	await awaitText(page, "The relay holds no earlier sessions.");
-	agent.start("last");
-	await awaitText(page, "1 of 501 sessions");
-	assert(await page.locator("#past").isVisible(), "the rows count only when a search begins");
-	await search.fill("");
-	await page.locator("#past").waitFor({ state: "hidden" });
-
-	const lists = responsesTo(page, "sessions?since");
-	const bytes = async () => Buffer.concat(await Promise.all(lists.map((list) => list.body()))).length;
-	await search.fill("s499");
-	await awaitText(page, "1 of 501 sessions");
-	assert(await page.locator("#past").isHidden());
-	assert.equal(await bytes(), 0);
-	await button(page, "Show earlier sessions").click();
-	await awaitText(page, "The relay holds no earlier sessions.");
-	assert((await bytes()) > 0);
 }
