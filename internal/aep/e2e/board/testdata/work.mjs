@@ -68,13 +68,11 @@ export async function aHiddenTabOnlyCounts() {
 	await agent.flush();
 	const page = await openBoard();
 	await setHidden(page, true);
-	const lookups = responsesTo(page, "sessions/events");
 	other.emit("run.finished", { summary: "Done unseen." });
 	asker.ask(permission("make"));
 	await awaitTitle(page, 1);
 	await awaitText(row(page, "other"), "Active");
 	assert.equal(await page.locator(".question").count(), 0);
-	assert(lookups.every((lookup) => !lookup.url().includes("other")));
 	assert.equal(await setHidden(page, false), 1, "a tab that returns is drawn at once");
 	await awaitText(page, "Done unseen.");
 
@@ -89,19 +87,24 @@ export async function aHiddenTabOnlyCounts() {
 
 export async function aHiddenTabMissesNothing() {
 	const agent = await connect();
-	const [asker, other] = [agent.start("asker"), agent.start("other")];
+	const [asker, other, late] = ["asker", "other", "late"].map((name) => agent.start(name));
 	await agent.flush();
 	const page = await openBoard();
 	await setHidden(page, true);
 	const lookups = responsesTo(page, "sessions/events");
-	other.emit("run.failed", { reason: "error" });
+	other.emit("run.finished", { summary: "Done unseen." });
 	asker.emit("x.sluice.message.replied", { text: "Mind the gap." });
 	const question = asker.ask(permission("make"));
-	await until(async () => lookups.length > 0);
-	await lookups[0].finished();
+	await until(async () => ["asker", "other"].every((name) => lookups.some((lookup) => lookup.url().includes(name))));
+	await Promise.all(lookups.map((lookup) => lookup.finished()));
 	await page.route("**/sessions/events?*", () => {}); // no later lookup ends
 	await setHidden(page, false);
 	await awaitText(card(page, question), "Mind the gap.");
+	await awaitText(page, "Done unseen.");
+	late.emit("run.failed", { reason: "error" });
+	await awaitText(row(page, "late"), "Last run failed");
+	other.emit("run.started");
+	await page.locator("#runs").waitFor({ state: "hidden" });
 	asker.emit("attention.timeout", {}, { subject: question });
 	await until(async () => (await page.locator("#inbox-clear").textContent()) === "No questions for you.");
 }
