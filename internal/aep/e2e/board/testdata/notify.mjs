@@ -188,6 +188,7 @@ export async function notificationsLeave() {
 	await agent.flush();
 	await page.goto(`${relay}/`);
 	await until(async () => (await shown()) === "moved,questions,run");
+	await page.evaluate(() => Object.defineProperty(document, "hidden", { value: true })); // a hidden tab closes them too
 	session.emit("attention.timeout", undefined, { subject: again });
 	await until(async () => (await shown()) === "run");
 }
