@@ -104,8 +104,10 @@ export class SluiceTransport {
 		const tab = this.#tab;
 		const row = await this.#lookUpWhenIdle(abortSignal);
 		if (this.#watching?.aborted) return null; // an onChange has outlived its watch
-		// Only the resume that follows a load repeats its reply. A worker that has lost only the relay goes on saving, so the page may later have a fuller one.
-		if (row?.run && row.run === tab.interrupted) return streamOf(...tab.interruptedReply.splice(0), { type: "error", errorText: interruptedText });
+		// Only a call that has asked is saved as waiting (R4621). Otherwise what the tab has read may hide a fuller reply: a worker that has lost only the relay goes on saving.
+		const isCallWaiting = row?.questions?.some(({ cause }) => cause);
+		const copy = tab.interruptedReply.saved ?? (isCallWaiting ? tab.interruptedReply.read : []); // without one, the run is read below
+		if (row?.run && row.run === tab.interrupted && copy) return streamOf(...copy, { type: "error", errorText: interruptedText });
 		// The SDK forgets its error if there is nothing to resume.
 		if (row?.last_run?.outcome === "failed" && tab.errorText !== undefined) return streamOf({ type: "error", errorText: tab.errorText });
 		const postError = tab.postErrorFor(row?.run);

@@ -19,8 +19,8 @@ export class Tab {
 	posts = 0;
 	/** @type {string | undefined} an open run whose worker has fallen silent */
 	interrupted;
-	/** @type {UIMessageChunk[]} what ends the calls in the saved copy of that run's reply, until a resume takes it */
-	interruptedReply = [];
+	/** @type {{saved?: UIMessageChunk[], read?: UIMessageChunk[]}} what ends the open calls in this tab's copies of that run's reply */
+	interruptedReply = {};
 	/** @type {string | undefined} the error of the last run that this tab has seen end */
 	errorText;
 	/** @type {Set<() => void>} */
@@ -90,13 +90,11 @@ export class Tab {
 		if (this.#failed?.unconfirmed) this.#failed = undefined;
 	}
 
-	/** A transcript may have a dead worker's call as still waiting (R4621). @param {UIMessage | undefined} last of a transcript */
-	noteSavedReply(last) {
-		if (last?.role === "assistant" && this.interrupted !== undefined) this.interruptedReply = cutOffChunksOf(last);
-	}
-
-	/** Forgets the error of an unconfirmed prompt whose reply has begun. @param {UIMessage[]} transcript @param {string | undefined} run the open one */
+	/** Keeps an interrupted reply, and forgets the error of an unconfirmed prompt whose reply has begun. @param {UIMessage[]} transcript @param {string | undefined} run the open one */
 	noteTranscript(transcript, run) {
+		const last = transcript.at(-1);
+		const hasReply = last?.role === "assistant" && last.parts.length > 0;
+		if (hasReply && this.interrupted !== undefined) this.interruptedReply.saved = cutOffChunksOf(last);
 		if (!this.#failed?.unconfirmed) return;
 		const index = findPrompt(transcript, this.#failed.unconfirmed);
 		const reply = index < 0 ? undefined : transcript[index + 1];
@@ -117,7 +115,7 @@ export class Tab {
 
 	/** @param {string} run */
 	interrupt(run) {
-		if (run !== this.interrupted) this.interruptedReply = [];
+		if (run !== this.interrupted) this.interruptedReply = {};
 		this.interrupted = run;
 		for (const reading of this.readings) {
 			if (reading.run === run) reading.interrupt();

@@ -85,16 +85,13 @@ async function startAsking(interruptAfter) {
 	return { app, way };
 }
 
-/** Cuts a worker off from the relay while its tool waits. `finish` lets it save the rest of its reply. */
+/** Cuts a worker off from the relay while its tool works. `finish` lets it save the rest of its reply. */
 async function interruptCall() {
 	const way = await line();
 	const app = new App({ url: way.url }, 3000);
 	const paying = gate();
-	app.generate = (turn) => {
-		// The question makes the transcript have the call as waiting.
-		const execute = () => Promise.race([turn.ask("Pay?", { toolCallId: "pay" }), paying.opened]).then(() => "paid");
-		return streamSteps(turn, [[...say("One. "), call("pay")], say("Two.")], { pay: tool({ inputSchema: z.object({}), execute }) });
-	};
+	const pay = tool({ inputSchema: z.object({}), execute: () => paying.opened.then(() => "paid") });
+	app.generate = (turn) => streamSteps(turn, [[...say("One. "), call("pay")], say("Two.")], { pay });
 	const page = await open(app);
 	const sent = page.chat.sendMessage({ text: "go" });
 	await until(() => page.lines()[1] === "One. " && callsOf(page.chat.lastMessage).length === 1);
@@ -227,19 +224,28 @@ export const together = {
 		const loading = gate();
 		late.delay = loading.opened;
 		late.watch();
+		const watcher = await open(app, { onChange() {} });
+		watcher.watch();
 		const sent = reader.chat.sendMessage({ text: "go" });
-		await until(() => late.questions.length === 1);
+		await until(() => late.questions.length === 1 && watcher.questions.length === 1);
 		const [question] = late.questions;
 		way.set("cut");
 		await until(async () => !(await app.row()).connected);
 		await assert.rejects(reader.transport.answer(question, "allow"), { kind: "refused", reason: "no-route", message: /^The server that was replying/ });
 		await sent;
-		reader.watch();
-		await until(() => reader.loads === 2 && reader.chat.error && callsOf(reader.chat.lastMessage)[0].state === "output-error");
-		assert.deepEqual([reader.lines(), reader.chat.error?.message, calls], [["go", "Wait."], interrupted, 1]);
-		await until(() => late.questions.length === 0);
+		await until(() => late.questions.length === 0 && watcher.questions.length === 0);
 		loading.open();
 		await until(() => late.chat.error?.message === interrupted && callsOf(late.chat.lastMessage)[0]?.state === "output-error");
+
+		// A page may also load the transcript by itself, as on focus.
+		const shown = [];
+		for (const { chat, lines } of [reader, reader, late, watcher]) {
+			chat.messages = plain(app.saved);
+			await chat.resumeStream();
+			shown.push([...lines(), chat.error?.message, ...callsOf(chat.lastMessage).map(({ state }) => state)]);
+		}
+		assert.deepEqual(shown, Array(4).fill(["go", "Wait.", interrupted, "output-error"]));
+		assert.equal(calls, 1);
 	},
 
 	async "a prompt that is sent before or while the transcript loads shows during the reply"() {
