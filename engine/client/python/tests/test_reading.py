@@ -90,16 +90,29 @@ class Streams(unittest.IsolatedAsyncioTestCase):
         await request.closed()
         self.assertIsNone(await anext(items, None))
 
-    async def test_an_unread_connection_outlasts_a_long_step(self) -> None:  # R2763
+    async def skip(self, seconds: float) -> None:
+        loop = asyncio.get_running_loop()
+        clock = loop.time
+        with patch.object(loop, "time", lambda: clock() + seconds):
+            await asyncio.sleep(0.001)  # all that is due by then runs first
+
+    async def test_an_abandoned_follow_disconnects_soon(self) -> None:  # R2763
         items = self.client.follow()
         request = await self.begin(items, event(1))
         await self.time_out(items)
-        loop = asyncio.get_running_loop()
-        clock = loop.time
-        with patch.object(loop, "time", lambda: clock() + 20):
-            await asyncio.sleep(0.001)  # all that is due by then runs first
-        request.send(event(2))
-        self.assertEqual((await asyncio.wait_for(anext(items), 10)).cursor, "c2")
+        await self.skip(2)
+        await asyncio.wait_for(request.closed(), 10)
+
+    async def test_a_polled_connection_outlasts_a_long_step(self) -> None:  # R2763
+        items = self.client.follow()
+        await self.begin(items, event(1))
+        await self.time_out(items)
+        await self.skip(20)
+        request = await asyncio.wait_for(self.begin(items, event(2)), 10)
+        await self.time_out(items)
+        await self.skip(20)
+        request.send(event(3))
+        self.assertEqual((await asyncio.wait_for(anext(items), 10)).cursor, "c3")
         self.assertTrue(self.requests.empty())
 
     @patch("sluice_client._reader._LINGER_SECONDS", 0)
