@@ -19,9 +19,11 @@ const (
 	streamSilence = 75 * time.Second
 
 	// Nothing tells whether more has arrived than a read returns. So a consumer with news
-	// reads on until the stream is quiet for gatherPause, or for longestGather in all.
-	gatherPause   = 5 * time.Millisecond
-	longestGather = time.Second
+	// reads on until the stream is quiet for gatherPause, or too slow to be a backlog.
+	gatherPause    = 5 * time.Millisecond
+	shortestGather = 20 * time.Millisecond
+	gatherPerByte  = 200 * time.Nanosecond
+	longestGather  = time.Second
 )
 
 // consumer is the part of reading a stream in which Follow and Watch differ.
@@ -161,7 +163,8 @@ type gatheringReader struct {
 	ctx      context.Context
 	source   io.Reader
 	gatherer gatherer  // nil if each block is an item of its own
-	due      time.Time // of the news, whatever else arrives; zero if there has been none
+	newsAt   time.Time // zero if there has been none
+	gathered int       // bytes since then
 	err      error     // of the source, held back until its last bytes are delivered
 	stopped  error     // of the gatherer
 }
@@ -171,10 +174,12 @@ func (r *gatheringReader) Read(p []byte) (n int, err error) {
 		return 0, err
 	}
 	if r.gatherer != nil && r.gatherer.hasNews() {
-		if r.due.IsZero() {
-			r.due = time.Now().Add(longestGather)
+		if r.newsAt.IsZero() {
+			r.newsAt = time.Now()
+			r.gathered = 0
 		}
-		if r.err == nil && time.Now().Before(r.due) {
+		limit := min(shortestGather+time.Duration(r.gathered)*gatherPerByte, longestGather)
+		if r.err == nil && time.Since(r.newsAt) < limit {
 			return r.readOrYield(p)
 		}
 		r.yield()
@@ -209,10 +214,11 @@ func (r *gatheringReader) readOrYield(p []byte) (int, error) {
 		n = <-done
 	}
 	r.err = err
+	r.gathered += n
 	return copy(p, buffer[:n]), nil
 }
 
 func (r *gatheringReader) yield() {
-	r.due = time.Time{}
+	r.newsAt = time.Time{}
 	r.stopped = r.gatherer.yieldNews()
 }

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // The read ends within an empty line, which counts as whole once the reading has stopped (R4760).
@@ -29,4 +31,33 @@ func TestAWatchYieldsNothingAfterItsLoopHasEnded(t *testing.T) {
 		cancel()
 		return false
 	})
+}
+
+// steadyReader returns so many bytes each millisecond.
+type steadyReader int
+
+func (n steadyReader) Read([]byte) (int, error) {
+	time.Sleep(time.Millisecond)
+	return int(n), nil
+}
+
+// R4760
+func TestOnlyABacklogHoldsAnUpdateBack(t *testing.T) {
+	for _, c := range []struct {
+		bytes       steadyReader
+		least, most time.Duration
+	}{
+		{500, 0, 50 * time.Millisecond},
+		{8000, time.Second, time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWatcher(nil, func(Update, error) bool { return false })
+			w.isRenewed = true
+			began := time.Now()
+			_, _ = io.Copy(io.Discard, &gatheringReader{ctx: t.Context(), source: c.bytes, gatherer: w})
+			if took := time.Since(began); took < c.least || took > c.most {
+				t.Errorf("with %d bytes a millisecond, an update takes %v", c.bytes, took)
+			}
+		})
+	}
 }

@@ -14,7 +14,6 @@ import { isName, isObject } from "./values.mjs";
 
 const rowAttributes = ["state", "agent", "project", "host", "person"];
 const rowFrames = ["snapshot", "row", "row.removed", "snapshot.end"];
-
 const noWatches = () => new Unsupported("the relay is too old to watch sessions");
 
 /** The rows, and how they differ from the last update. */
@@ -33,12 +32,13 @@ class Table {
 	#snapshot;
 	/** @type {"down" | "live" | "reconnecting"} "down" before the first snapshot, and after a failed reconnect */
 	#state = "down";
-	/** @type {number | undefined} when the news must be yielded, even without a pause */
+	/** @type {{at: number, latest: number} | undefined} when the news must be yielded, even without a pause */
 	#due;
 
 	/** @param {Json} frame */
 	apply(frame) {
 		const { type, fleet, session, outdated } = frame;
+		if (this.#due) this.#due.at = Math.min(this.#due.at + 0.1, this.#due.latest);
 		if (type === "snapshot") this.#snapshot = { rows: new Map(), outdated: isName(outdated) ? outdated : "" };
 		if (type === "snapshot.end" && this.#snapshot) this.#endSnapshot(this.#snapshot);
 		if (typeof session !== "string") return;
@@ -52,15 +52,15 @@ class Table {
 	}
 
 	/**
-	 * News waits until the connection has paused for 5 ms or failed, but at most a second. So a slow caller skips states.
+	 * News waits until the connection has paused for 5 ms or failed, but only 20 ms and 0.1 ms for each frame, up to a second. So only a backlog delays it much.
 	 * A hidden tab may stretch this timer to a second. It stretches only chains of timers to a minute, and a message ends a chain.
 	 * @param {Promise<unknown>} next read
 	 */
 	async takeAtPause(next) {
 		if (!this.#hasNews()) return [];
-		this.#due ??= performance.now() + 1000;
+		this.#due ??= { at: performance.now() + 20, latest: performance.now() + 1000 };
 		const goesOn = await Promise.race([next.then(() => true, () => false), sleep(5)]);
-		return goesOn && performance.now() < this.#due ? [] : [this.#takeUpdate()];
+		return goesOn && performance.now() < this.#due.at ? [] : [this.#takeUpdate()];
 	}
 
 	/** Ends an attempt. The first reconnect that fails is news. @param {boolean} isOwn the client has hung up, so nothing has failed */

@@ -102,11 +102,14 @@ for (const transport of /** @type {const} */ (["sse", "websocket"])) {
 	await check([[row("e"), begin, row("f")], [{ ...begin, outdated: "why" }, row("a", 2)], [end]], ["a"], { changed: [row("a", 2)], removed: [blue], outdated: "why" });
 	await check([[gone("a")]], [], { removed: [row("a", 2)], outdated: "why" });
 
-	// An update has many reads. A stream that never pauses yields after a second, but not within a snapshot.
-	await check(Array.from({ length: 200 }, (_, n) => [row("a", n)]), ["a"], { changed: [row("a", 199)], outdated: "why" });
-	await send(...Array(1010).fill([row("a")]));
-	assert(await hasUpdate());
-	next = updates.next();
+	// An update has a backlog's many reads. Without a pause, that yields after a second and a trickle soon, but not within a snapshot.
+	await check(Array.from({ length: 200 }, (_, n) => Array(20).fill(row("a", n))), ["a"], { changed: [row("a", 199)], outdated: "why" });
+	for (const [reads, frames] of [[1010, 20], [30, 1]]) {
+		await send(...Array(reads).fill(Array(frames).fill(row("a"))));
+		assert(await hasUpdate());
+		next = updates.next();
+		await check([[row("a")]], ["a"], { changed: [row("a")], outdated: "why" });
+	}
 	await send([begin], ...Array(1010).fill([row("b")]));
 	assert(!await hasUpdate());
 	await check([[end]], ["b"], { changed: [row("b")], removed: [row("a")] });

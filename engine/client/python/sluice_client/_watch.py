@@ -18,9 +18,11 @@ from ._stream import Block, Stream
 _ATTRIBUTES = ("state", "agent", "project", "host", "person")  # R1122
 
 # Nothing tells whether more has arrived than a read returns. So a watch with news
-# reads on until the stream pauses, or for so long in all.
+# reads on until the stream pauses, or until frames come too slowly to be a backlog.
 _PAUSE_SECONDS = 0.005
-_LONGEST_GATHER_SECONDS = 1
+_GATHER_SECONDS = 0.02  # and _FRAME_SECONDS more for each frame
+_FRAME_SECONDS = 0.0001
+_LONGEST_SECONDS = 1
 
 _OUTAGE: Block = {b"outage": b""}  # no stream has such a block
 
@@ -136,10 +138,10 @@ class Watcher(Reader[Update]):
     def __init__(self, relay: Relay, filter: RowFilter | None) -> None:
         super().__init__(relay)
         self._table = Table()
-        self._due = math.inf  # of the news, whatever else arrives
+        self._news_at = math.inf  # -inf once they are due
+        self._frames = 0  # since then
         self._query = [("watch", "1"), ("heartbeat_ms", str(relay.heartbeat_ms))]
-        if filter is not None:
-            self._query += _parameters(filter)
+        self._query += [] if filter is None else _parameters(filter)
 
     def _target(self) -> str:
         self._table.has_worked = False
@@ -163,19 +165,21 @@ class Watcher(Reader[Update]):
             self._changed.notify()
 
     def _take(self) -> Update | None:
+        self._frames += len(self._ready) if self._table.has_news() else 0
         while self._ready:
-            block = self._ready.popleft()
-            if block is _OUTAGE:
+            if (block := self._ready.popleft()) is _OUTAGE:
                 self._table.begin_outage()
-                self._due = math.inf
-                return self._table.update()  # before a snapshot can hide it
+                self._news_at = -math.inf
+                break  # before a snapshot can hide it
             self._table.apply(_frame_in(block))
         if not self._table.has_news():
             return None
-        self._due = min(self._due, time.monotonic() + _LONGEST_GATHER_SECONDS)
-        if self._stream and time.monotonic() < self._due:
+        self._news_at = min(self._news_at, time.monotonic())
+        limit = min(_GATHER_SECONDS + self._frames * _FRAME_SECONDS, _LONGEST_SECONDS)
+        if self._stream and time.monotonic() < self._news_at + limit:
             return None
-        self._due = math.inf
+        self._news_at = math.inf
+        self._frames = 0
         return self._table.update()
 
     async def _fill(self) -> None:
@@ -187,7 +191,7 @@ class Watcher(Reader[Update]):
             await asyncio.wait([reading], timeout=_PAUSE_SECONDS)
         finally:
             if reading.cancel():
-                self._due = 0
+                self._news_at = -math.inf
                 await asyncio.wait([reading])  # a stream allows one read at a time
 
 
@@ -199,10 +203,8 @@ def _parameters(filter: RowFilter) -> list[tuple[str, str]]:
     require(isinstance(filter, Mapping), "the filter must be a mapping")
     parameters = []
     for name, given in filter.items():
-        known = ", ".join(_ATTRIBUTES)
-        require(
-            name in _ATTRIBUTES, f"a watch cannot filter by {name}, only by {known}"
-        )
+        message = f"a watch cannot filter by {name}, only by {', '.join(_ATTRIBUTES)}"
+        require(name in _ATTRIBUTES, message)
         values = [given] if isinstance(given, str) else given
         message = f"{name} must be a string, or a list of at least one"
         require(isinstance(values, Sequence) and values, message)

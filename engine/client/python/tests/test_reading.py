@@ -6,7 +6,7 @@ import unittest
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import Any
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 from sluice_client import SluiceError, blocking, connect
 from sluice_client._loop import Loop
@@ -197,6 +197,18 @@ class Streams(unittest.IsolatedAsyncioTestCase):
         watcher._ready.extend(Blocks().feed(rows("[ b")))
         update = watcher.take()
         self.assertIn("is lost", update.outdated if update else "")
+
+    async def test_only_a_backlog_holds_an_update_back(self) -> None:  # R4760
+        watcher = Watcher(self.client._relay, None)
+        watcher._stream = Mock()
+        for frames_a_read, least, most in ((20, 990, 1010), (1, 1, 50)):
+            read = Blocks().feed(rows("a " * frames_a_read))
+            for ms in range(2000):
+                watcher._ready.extend(read)
+                with patch("time.monotonic", return_value=ms / 1000):
+                    if watcher.take():
+                        break
+            self.assertTrue(least <= ms <= most, f"{frames_a_read} a read: {ms} ms")
 
     async def test_a_watch_checks_its_filter(self) -> None:  # R4760
         filters: list[Any] = [
