@@ -279,7 +279,7 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 	for name, c := range map[string]struct {
 		process                                    hooks.Process
 		foreground, first, relay, recent, stranded bool
-		network, mainRan, mainRuns                 bool
+		network, mainRan, mainRuns, secondRuns     bool
 	}{
 		"a sandbox":                       {stranded: true},
 		"an earlier sandbox's process":    {process: hooks.Process{PID: 2, Start: "1@elsewhere"}, stranded: true},
@@ -287,6 +287,8 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 		"a recent hook":                   {recent: true},
 		"in the foreground":               {foreground: true},
 		"the first, with only loopback":   {first: true},
+		"a sandbox that was the first":    {first: true, secondRuns: true, stranded: true},
+		"the first, beside a container":   {first: true, network: true, secondRuns: true},
 		"a machine's only adapter":        {first: true, network: true, mainRuns: true},
 		"a second machine":                {network: true},
 		"a container beside the main one": {network: true, mainRuns: true, stranded: true},
@@ -299,16 +301,16 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 				r.withRelay(testToken)
 			}
 			r.cfg.Detached = !c.foreground
-			startMain := func(runs bool) (stop func()) {
+			startIn := func(run string, runs bool) (stop func()) {
 				if !runs {
 					return func() {}
 				}
-				must(t, makeDir(r.cfg.Dir))
-				unlock, err := platform.LockPath(r.cfg.Dir, platform.Exclusive, 0)
+				must(t, makeDir(run))
+				unlock, err := platform.LockPath(run, platform.Exclusive, 0)
 				must(t, err)
 				return unlock
 			}
-			stopMain := startMain(c.mainRan)
+			stopMain := startIn(r.cfg.Dir, c.mainRan)
 			s := adopter(r)
 			stopMain()
 			s.runDir = here().subdir(r.cfg.Dir)
@@ -317,8 +319,10 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 			}
 			defer s.closeWorkers()
 			setNetwork(t, c.network)
-			stopMain = startMain(c.mainRuns)
+			stopMain = startIn(r.cfg.Dir, c.mainRuns)
 			defer stopMain()
+			stopSecond := startIn(filepath.Join(r.cfg.Dir, placesDir, "second"), c.secondRuns)
+			defer stopSecond()
 			origin, err := json.Marshal(hooks.Origin{Process: c.process})
 			must(t, err)
 			hook := httptest.NewRequest(http.MethodPost, "/", payload("SessionStart", ""))
