@@ -28,10 +28,15 @@ import { number } from "./words.mjs";
 
 const step = 50;
 const maxSessions = 5000;
+// The relay's list also has every session that has a row, at about 1 KB each.
+// With more rows than this, a search reads it only on request.
+const maxRowsToSearch = 500;
 const dayFormat = new Intl.DateTimeFormat("en", { weekday: "long", month: "short", day: "numeric", year: "numeric" });
 
-/** Whether the user has asked for the list. A search shows it too. */
+/** Whether the user has asked for the list. */
 export let isEarlierOpen = false;
+/** @type {number | undefined} how many rows there were when the search began */
+let rowsAtSearch;
 /** @type {Reading | undefined} It is dropped with the list, so that the next one is up to date. */
 let reading;
 
@@ -69,11 +74,13 @@ function noteOf({ found, next, wanted, error, dueAt, incomplete }, matches) {
 
 /** Draws all but the sessions, and returns those under the names of their days. @param {(row: Row) => boolean} matches @param {boolean} isSearching */
 export function earlierDays(matches, isSearching) {
-	const isShown = isEarlierOpen || isSearching;
+	rowsAtSearch = isSearching ? rowsAtSearch ?? rows.size : undefined;
+	const isSearched = rowsAtSearch !== undefined && rowsAtSearch <= maxRowsToSearch;
+	const isShown = isEarlierOpen || isSearched;
 	/** @type {Map<string, Row[]>} */
 	const days = new Map();
 	find("#past").hidden = !isShown;
-	find("#past-toggle").hidden = isSearching;
+	find("#past-toggle").hidden = isSearched;
 	setText(find("#past-toggle"), isEarlierOpen ? "Hide earlier sessions" : "Show earlier sessions");
 	reading = isShown ? reading ?? { found: new Map(), next: "", pace: newPace(), wanted: step, failures: 0, dueAt: 0 } : undefined;
 	if (!reading) return days;

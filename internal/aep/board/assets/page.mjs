@@ -18,7 +18,7 @@ import { paintNow } from "./paint.mjs";
 import { awaitedHere, questions, syncQuestions } from "./questions.mjs";
 import { askingRows, codingTools, isForOthers, relay, rows } from "./rows.mjs";
 import { guardingRuns } from "./runguard.mjs";
-import { hasRuns, lookUpRuns, showRuns } from "./runs.mjs";
+import { hasRuns, showRuns } from "./runs.mjs";
 import { linkedQuestionNote, showSession } from "./session.mjs";
 import { steadily } from "./steady.mjs";
 import { listed } from "./pairs.mjs";
@@ -72,12 +72,11 @@ const maxHiddenLookups = 50;
 
 /** Keeps the title current, and draws neither cards nor sessions. */
 export function drawHiddenPage() {
-	const { view } = sync();
+	sync();
 	showTitle();
 	forgetClosed();
 	// Later events would push the words out of a lookup's reach.
 	[...questions.values()].slice(-maxHiddenLookups).forEach(lookUpLastWords);
-	if (view === "fleet") lookUpRuns(); // the relay may be out of reach when the tab returns, or no longer hold their replies
 	showUnapplied(); // it must see an agent go offline and return
 }
 

@@ -98,9 +98,6 @@ function candidates() {
 		.map((row) => (!row.paused || byTeammates.includes(row) ? row : { ...row, paused: false }));
 }
 
-/** Reads the accounts that showRuns would, and draws nothing. */
-export const lookUpRuns = () => candidates().slice(0, maxRuns).forEach(storyOf);
-
 /** A run appears only with its account, so that its card does not grow. One with a draft stays. @param {Row[]} newest */
 function arrange(newest) {
 	const earlier = new Map(shown.map((run) => [run.key, run]));

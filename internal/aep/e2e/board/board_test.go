@@ -182,6 +182,7 @@ func TestBoard(t *testing.T) {
 	run("aHiddenTabOnlyCounts", access)
 	run("aHiddenTabMissesNothing", access)
 	run("aPieceBuildsOneBlock", access)
+	run("aLargeFleetIsSearchedInPlace", access) // R2871
 	run("aLongHeadingKeepsItsFleet", access, plain)
 
 	if slow.On() { // these need many events or long waits

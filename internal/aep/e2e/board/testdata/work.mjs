@@ -1,8 +1,8 @@
-// Scenarios that count the page's work: its redraws, layouts and elements.
+// Scenarios that count the page's work: its redraws, layouts, elements and downloads.
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
 import { until } from "./setup.mjs";
-import { awaitText, awaitTitle, card, openBoard, row } from "./tab.mjs";
+import { awaitText, awaitTitle, button, card, openBoard, row } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
 
@@ -68,11 +68,13 @@ export async function aHiddenTabOnlyCounts() {
 	await agent.flush();
 	const page = await openBoard();
 	await setHidden(page, true);
+	const lookups = responsesTo(page, "sessions/events");
 	other.emit("run.finished", { summary: "Done unseen." });
 	asker.ask(permission("make"));
 	await awaitTitle(page, 1);
 	await awaitText(row(page, "other"), "Active");
 	assert.equal(await page.locator(".question").count(), 0);
+	assert(lookups.every((lookup) => !lookup.url().includes("other")));
 	assert.equal(await setHidden(page, false), 1, "a tab that returns is drawn at once");
 	await awaitText(page, "Done unseen.");
 
@@ -87,24 +89,19 @@ export async function aHiddenTabOnlyCounts() {
 
 export async function aHiddenTabMissesNothing() {
 	const agent = await connect();
-	const [asker, other, late] = ["asker", "other", "late"].map((name) => agent.start(name));
+	const [asker, other] = [agent.start("asker"), agent.start("other")];
 	await agent.flush();
 	const page = await openBoard();
 	await setHidden(page, true);
 	const lookups = responsesTo(page, "sessions/events");
-	other.emit("run.finished", { summary: "Done unseen." });
+	other.emit("run.failed", { reason: "error" });
 	asker.emit("x.sluice.message.replied", { text: "Mind the gap." });
 	const question = asker.ask(permission("make"));
-	await until(async () => ["asker", "other"].every((name) => lookups.some((lookup) => lookup.url().includes(name))));
-	await Promise.all(lookups.map((lookup) => lookup.finished()));
+	await until(async () => lookups.length > 0);
+	await lookups[0].finished();
 	await page.route("**/sessions/events?*", () => {}); // no later lookup ends
 	await setHidden(page, false);
 	await awaitText(card(page, question), "Mind the gap.");
-	await awaitText(page, "Done unseen.");
-	late.emit("run.failed", { reason: "error" });
-	await awaitText(row(page, "late"), "Last run failed");
-	other.emit("run.started");
-	await page.locator("#runs").waitFor({ state: "hidden" });
 	asker.emit("attention.timeout", {}, { subject: question });
 	await until(async () => (await page.locator("#inbox-clear").textContent()) === "No questions for you.");
 }
@@ -121,4 +118,30 @@ export async function aPieceBuildsOneBlock() {
 	await awaitText(page, "The end is near.");
 	const { elements } = await work();
 	assert(elements <= 10, `one piece made ${elements} elements`);
+}
+
+// Covers R2871.
+export async function aLargeFleetIsSearchedInPlace() {
+	const agent = await connect();
+	for (let i = 0; i < 500; i++) agent.start(`s${i}`);
+	await agent.flush();
+	const page = await openBoard();
+	const search = page.locator("#search");
+	await search.fill("s499");
+	await awaitText(page, "The relay holds no earlier sessions.");
+	agent.start("last");
+	await awaitText(page, "1 of 501 sessions");
+	assert(await page.locator("#past").isVisible(), "the rows count only when a search begins");
+	await search.fill("");
+	await page.locator("#past").waitFor({ state: "hidden" });
+
+	const lists = responsesTo(page, "sessions?since");
+	const bytes = async () => Buffer.concat(await Promise.all(lists.map((list) => list.body()))).length;
+	await search.fill("s499");
+	await awaitText(page, "1 of 501 sessions");
+	assert(await page.locator("#past").isHidden());
+	assert.equal(await bytes(), 0);
+	await button(page, "Show earlier sessions").click();
+	await awaitText(page, "The relay holds no earlier sessions.");
+	assert((await bytes()) > 0);
 }
