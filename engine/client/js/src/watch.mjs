@@ -14,6 +14,7 @@ import { isName, isObject } from "./values.mjs";
 
 const rowAttributes = ["state", "agent", "project", "host", "person"];
 const rowFrames = ["snapshot", "row", "row.removed", "snapshot.end"];
+
 const noWatches = () => new Unsupported("the relay is too old to watch sessions");
 
 /** The rows, and how they differ from the last update. */

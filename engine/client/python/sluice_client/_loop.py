@@ -1,5 +1,7 @@
 """The thread on which the blocking client runs the asyncio client."""
 
+from __future__ import annotations
+
 import asyncio
 import os
 import sys

@@ -141,7 +141,8 @@ class Watcher(Reader[Update]):
         self._news_at = math.inf  # -inf once they are due
         self._frames = 0  # since then
         self._query = [("watch", "1"), ("heartbeat_ms", str(relay.heartbeat_ms))]
-        self._query += [] if filter is None else _parameters(filter)
+        if filter is not None:
+            self._query += _parameters(filter)
 
     def _target(self) -> str:
         self._table.has_worked = False
@@ -165,9 +166,11 @@ class Watcher(Reader[Update]):
             self._changed.notify()
 
     def _take(self) -> Update | None:
-        self._frames += len(self._ready) if self._table.has_news() else 0
+        if self._table.has_news():
+            self._frames += len(self._ready)
         while self._ready:
-            if (block := self._ready.popleft()) is _OUTAGE:
+            block = self._ready.popleft()
+            if block is _OUTAGE:
                 self._table.begin_outage()
                 self._news_at = -math.inf
                 break  # before a snapshot can hide it
