@@ -3,7 +3,6 @@ package adapter
 import (
 	"net"
 	"os"
-	"runtime"
 	"slices"
 )
 
@@ -14,20 +13,27 @@ var (
 		return err == nil && lo.Flags&net.FlagUp == 0
 	}
 
-	// lacksNetwork reports whether no interface but loopback has an IP address, as in a
-	// sandbox on Linux. It is false with a network card, whose machine is only offline for now.
+	// lacksNetwork reports whether no relay can come within reach, as in a sandbox on Linux
+	// that has ended: only loopback has an IP address, and no process is left to listen on it.
 	lacksNetwork = func() bool {
 		all, err := net.Interfaces()
-		return runtime.GOOS == "linux" && err == nil && !slices.ContainsFunc(all, leadsOutside)
+		return err == nil && !slices.ContainsFunc(all, leadsOutside) && isAloneInNetwork()
 	}
 )
 
 func leadsOutside(i net.Interface) bool {
-	if i.Flags&net.FlagLoopback != 0 {
-		return false
-	}
-	_, err := os.Stat("/sys/class/net/" + i.Name + "/device")
-	isCard := err == nil
 	addresses, err := i.Addrs()
-	return isCard || err != nil || len(addresses) > 0
+	return i.Flags&net.FlagLoopback == 0 && (err != nil || len(addresses) > 0)
+}
+
+// isAloneInNetwork reports whether no other process is in this network namespace.
+// Each namespace has its own net/dev, which unlike ns/net is open to other users.
+func isAloneInNetwork() bool {
+	own, err := os.Stat("/proc/thread-self/net/dev")
+	self, _ := os.Readlink("/proc/self")
+	processes, _ := os.ReadDir("/proc")
+	return err == nil && !slices.ContainsFunc(processes, func(p os.DirEntry) bool {
+		theirs, _ := os.Stat("/proc/" + p.Name() + "/net/dev")
+		return p.IsDir() && p.Name() != self && os.SameFile(own, theirs)
+	})
 }

@@ -8,11 +8,31 @@ import (
 	"testing"
 )
 
-func TestOnlyAnAddressBeyondLoopbackIsANetwork(t *testing.T) {
+func enterNewNetwork(t *testing.T) {
+	t.Helper()
 	runtime.LockOSThread() // never unlocked, so the thread ends with the test
 	if err := syscall.Unshare(syscall.CLONE_NEWNET); err != nil {
 		t.Skipf("cannot make a network namespace: %v", err)
 	}
+}
+
+// Covers R4707. The other process may yet start a relay, as in a container.
+func TestAnotherProcessOnLoopbackIsANetwork(t *testing.T) {
+	enterNewNetwork(t)
+	other := exec.CommandContext(t.Context(), "sleep", "3600")
+	must(t, other.Start())
+	if lacksNetwork() {
+		t.Error("the other process was missed")
+	}
+	must(t, other.Process.Kill())
+	_ = other.Wait() // it reports the signal
+	if !lacksNetwork() {
+		t.Error("a process that has ended still counts")
+	}
+}
+
+func TestOnlyAnAddressBeyondLoopbackIsANetwork(t *testing.T) {
+	enterNewNetwork(t)
 	for _, step := range []struct {
 		command string
 		lacks   bool

@@ -279,16 +279,14 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 	for name, c := range map[string]struct {
 		process                                    hooks.Process
 		foreground, first, relay, recent, stranded bool
-		network, mainRan, mainRuns, secondRuns     bool
+		network, mainRan, mainRuns                 bool
 	}{
 		"a sandbox":                       {stranded: true},
 		"an earlier sandbox's process":    {process: hooks.Process{PID: 2, Start: "1@elsewhere"}, stranded: true},
 		"a living process":                {process: hooks.Process{PID: os.Getpid(), Start: thisProcess(t).Start}},
 		"a recent hook":                   {recent: true},
 		"in the foreground":               {foreground: true},
-		"the first, with only loopback":   {first: true},
-		"a sandbox that was the first":    {first: true, secondRuns: true, stranded: true},
-		"the first, beside a container":   {first: true, network: true, secondRuns: true},
+		"a sandbox that is the first":     {first: true, stranded: true},
 		"a machine's only adapter":        {first: true, network: true, mainRuns: true},
 		"a second machine":                {network: true},
 		"a container beside the main one": {network: true, mainRuns: true, stranded: true},
@@ -301,16 +299,16 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 				r.withRelay(testToken)
 			}
 			r.cfg.Detached = !c.foreground
-			startIn := func(run string, runs bool) (stop func()) {
+			startMain := func(runs bool) (stop func()) {
 				if !runs {
 					return func() {}
 				}
-				must(t, makeDir(run))
-				unlock, err := platform.LockPath(run, platform.Exclusive, 0)
+				must(t, makeDir(r.cfg.Dir))
+				unlock, err := platform.LockPath(r.cfg.Dir, platform.Exclusive, 0)
 				must(t, err)
 				return unlock
 			}
-			stopMain := startIn(r.cfg.Dir, c.mainRan)
+			stopMain := startMain(c.mainRan)
 			s := adopter(r)
 			stopMain()
 			s.runDir = here().subdir(r.cfg.Dir)
@@ -319,10 +317,8 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 			}
 			defer s.closeWorkers()
 			setNetwork(t, c.network)
-			stopMain = startIn(r.cfg.Dir, c.mainRuns)
+			stopMain = startMain(c.mainRuns)
 			defer stopMain()
-			stopSecond := startIn(filepath.Join(r.cfg.Dir, placesDir, "second"), c.secondRuns)
-			defer stopSecond()
 			origin, err := json.Marshal(hooks.Origin{Process: c.process})
 			must(t, err)
 			hook := httptest.NewRequest(http.MethodPost, "/", payload("SessionStart", ""))
