@@ -53,13 +53,13 @@ class Table {
 	}
 
 	/**
-	 * News waits until the connection has paused for 5 ms or failed, but only 20 ms and 0.1 ms for each frame, up to a second. So only a backlog delays it much.
+	 * News waits until the connection has paused for 5 ms or failed, but only 50 ms and 0.1 ms for each frame, up to a second. So only a backlog delays it much.
 	 * A hidden tab may stretch this timer to a second. It stretches only chains of timers to a minute, and a message ends a chain.
 	 * @param {Promise<unknown>} next read
 	 */
 	async takeAtPause(next) {
 		if (!this.#hasNews()) return [];
-		this.#due ??= { at: performance.now() + 20, latest: performance.now() + 1000 };
+		this.#due ??= { at: performance.now() + 50, latest: performance.now() + 1000 };
 		const goesOn = await Promise.race([next.then(() => true, () => false), sleep(5)]);
 		return goesOn && performance.now() < this.#due.at ? [] : [this.#takeUpdate()];
 	}

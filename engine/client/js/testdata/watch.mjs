@@ -104,7 +104,7 @@ for (const transport of /** @type {const} */ (["sse", "websocket"])) {
 
 	// An update has a backlog's many reads. Without a pause, that yields after a second and a trickle soon, but not within a snapshot.
 	await check(Array.from({ length: 200 }, (_, n) => Array(20).fill(row("a", n))), ["a"], { changed: [row("a", 199)], outdated: "why" });
-	for (const [reads, frames] of [[1010, 20], [30, 1]]) {
+	for (const [reads, frames] of [[1010, 20], [70, 1]]) {
 		await send(...Array(reads).fill(Array(frames).fill(row("a"))));
 		assert(await hasUpdate());
 		next = updates.next();
