@@ -13,11 +13,11 @@ var (
 		return err == nil && lo.Flags&net.FlagUp == 0
 	}
 
-	// lacksNetwork reports whether no relay can come within reach, as in a sandbox on Linux
-	// that has ended: only loopback has an IP address, and no process is left to listen on it.
-	lacksNetwork = func() bool {
+	// lacksNetwork reports whether only loopback has an IP address, as in a sandbox. The
+	// first adapter must also be alone there, because its relay may only be late.
+	lacksNetwork = func(isFirst bool) bool {
 		all, err := net.Interfaces()
-		return err == nil && !slices.ContainsFunc(all, leadsOutside) && isAloneInNetwork()
+		return err == nil && !slices.ContainsFunc(all, leadsOutside) && (!isFirst || isAloneInNetwork())
 	}
 )
 
@@ -26,7 +26,7 @@ func leadsOutside(i net.Interface) bool {
 	return i.Flags&net.FlagLoopback == 0 && (err != nil || len(addresses) > 0)
 }
 
-// isAloneInNetwork reports whether no other process is in this network namespace.
+// isAloneInNetwork reports whether Linux shows no other process in this network namespace.
 // Each namespace has its own net/dev, which unlike ns/net is open to other users.
 func isAloneInNetwork() bool {
 	own, err := os.Stat("/proc/thread-self/net/dev")

@@ -21,12 +21,15 @@ func TestAnotherProcessOnLoopbackIsANetwork(t *testing.T) {
 	enterNewNetwork(t)
 	other := exec.CommandContext(t.Context(), "sleep", "3600")
 	must(t, other.Start())
-	if lacksNetwork() {
+	if lacksNetwork(true) {
 		t.Error("the other process was missed")
+	}
+	if !lacksNetwork(false) {
+		t.Error("a later sandbox's init would keep its adapter for good")
 	}
 	must(t, other.Process.Kill())
 	_ = other.Wait() // it reports the signal
-	if !lacksNetwork() {
+	if !lacksNetwork(true) {
 		t.Error("a process that has ended still counts")
 	}
 }
@@ -44,7 +47,7 @@ func TestOnlyAnAddressBeyondLoopbackIsANetwork(t *testing.T) {
 		if out, err := exec.Command("ip", strings.Fields(step.command)...).CombinedOutput(); err != nil {
 			t.Skipf("cannot run ip %s: %v: %s", step.command, err, out)
 		}
-		if got := lacksNetwork(); got != step.lacks {
+		if got := lacksNetwork(true); got != step.lacks {
 			t.Errorf("after ip %s: lacksNetwork is %t", step.command, got)
 		}
 	}

@@ -359,6 +359,6 @@ func TestStrandedAdapterExitsAndLeavesItsLog(t *testing.T) {
 
 func setNetwork(t *testing.T, present bool) {
 	original := lacksNetwork
-	lacksNetwork = func() bool { return !present }
+	lacksNetwork = func(bool) bool { return !present }
 	t.Cleanup(func() { lacksNetwork = original })
 }
