@@ -13,6 +13,7 @@
 //   - Python: the modules of the Python client have no import cycle.
 //   - Documents: every path that README.md, ARCHITECTURE.md, CHANGELOG.md or
 //     a file under docs names exists.
+//   - Speed: the README's figures are the medians in bench/baseline.
 //   - Contracts: a test cites every rule of docs/protocols. A page defines a rule
 //     by starting a list item or table row with its number in bold. "make rules"
 //     prints all citations. docs/protocols/README.md says which page has which
