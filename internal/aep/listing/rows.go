@@ -32,16 +32,3 @@ func (t *Watches) NoteChanges(on bool) {
 		t.router.MirrorClaims(on)
 	}
 }
-
-// RowsOf returns a fleet's rows in the order of [summary.Table.RowNames]: first the sessions
-// with an open question, then the other running ones, then those that have ended. Do not call
-// it on a loop.
-func (t *Watches) RowsOf(f *hub.Fleet) (rows []FleetRow) {
-	// One lock for each row, so that ingest never waits for the whole list.
-	for _, name := range f.Summaries.RowNames() {
-		if r, ok := t.RowOf(f, name); ok {
-			rows = append(rows, r)
-		}
-	}
-	return rows
-}

@@ -229,10 +229,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		r := aeptest.NewRowRig(t)
 		wantRows := func(want ...string) {
 			t.Helper()
-			var names []string
-			for _, row := range r.Watches.RowsOf(r.Fleet) {
-				names = append(names, row.Session)
-			}
+			names := r.Fleet.Summaries.RowNames()
 			if !slices.Equal(names, want) {
 				t.Errorf("the rows are %q, want %q", names, want)
 			}
@@ -250,7 +247,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		for i := range ruleMaxEndedRows + 1 {
 			r.Write(aeptest.SentBy("a", fmt.Sprint(i), "session.ended"))
 		}
-		if rows := r.Watches.RowsOf(r.Fleet); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows].Session != "1" { // after "waits"
+		if rows := r.Fleet.Summaries.RowNames(); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows] != "1" { // after "waits"
 			t.Errorf("%d rows", len(rows))
 		}
 	})
@@ -261,10 +258,7 @@ func TestFailedSessionKeepsItsRowOvernight(t *testing.T) {
 	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
 		wantRows := func(r *aeptest.Rig, want ...string) {
 			t.Helper()
-			var names []string
-			for _, row := range r.Watches.RowsOf(r.Hub.StoredFleet("blue")) {
-				names = append(names, row.Session)
-			}
+			names := r.Hub.StoredFleet("blue").Summaries.RowNames()
 			if !slices.Equal(names, want) {
 				t.Errorf("the rows are %q, want %q", names, want)
 			}
