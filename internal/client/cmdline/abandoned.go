@@ -2,10 +2,8 @@ package cmdline
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"syscall"
 	"time"
 
@@ -45,10 +43,8 @@ func (e *Env) UntilAbandoned(ctx context.Context) (context.Context, context.Canc
 // cursor that is saved only after a flush does not pass it.
 func (e *Env) UntilReaderGone(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	if stdout, ok := e.Stdout.(*os.File); ok {
-		link, _ := os.Readlink(fmt.Sprint("/proc/self/fd/", stdout.Fd())) // only Linux tells
-		isNamed := filepath.IsAbs(link)                                   // so another reader may open it
-		go cancelWhen(ctx, cancel, func() bool { return !isNamed && platform.ReaderGone(stdout) })
+	if stdout, ok := e.Stdout.(*os.File); ok && !platform.IsFIFO(stdout) {
+		go cancelWhen(ctx, cancel, func() bool { return platform.ReaderGone(stdout) })
 	}
 	return ctx, cancel
 }

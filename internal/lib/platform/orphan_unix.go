@@ -36,3 +36,13 @@ func ReaderGone(f *os.File) (gone bool) {
 	})
 	return gone
 }
+
+// IsFIFO reports whether f is a named pipe, which a new reader may open after the last
+// has gone. Unnamed pipes have the same type, but share a device number of their own.
+func IsFIFO(f *os.File) bool {
+	r, w, _ := os.Pipe() // if this fails, so does its Fstat
+	defer func() { _, _ = r.Close(), w.Close() }()
+	var file, unnamed unix.Stat_t
+	isKnown := unix.Fstat(int(f.Fd()), &file) == nil && unix.Fstat(int(w.Fd()), &unnamed) == nil
+	return isKnown && file.Mode&unix.S_IFMT == unix.S_IFIFO && file.Dev != unnamed.Dev
+}

@@ -32,3 +32,6 @@ func ReaderGone(f *os.File) bool {
 	err := windows.NtQueryInformationFile(windows.Handle(f.Fd()), &status, buffer, uint32(unsafe.Sizeof(info)), filePipeLocalInformation)
 	return err == nil && info.state == filePipeClosingState
 }
+
+// IsFIFO reports false, because no pipe gets a new reader without its writer's help.
+func IsFIFO(*os.File) bool { return false }
