@@ -8,6 +8,9 @@ import (
 	"testing"
 )
 
+// No test may get the main thread: it never ends, and /proc/self shows its namespaces.
+func init() { runtime.LockOSThread() }
+
 func enterNewNetwork(t *testing.T) {
 	t.Helper()
 	runtime.LockOSThread() // never unlocked, so the thread ends with the test
