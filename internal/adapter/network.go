@@ -26,9 +26,12 @@ func leadsOutside(i net.Interface) bool {
 	return i.Flags&net.FlagLoopback == 0 && (err != nil || len(addresses) > 0)
 }
 
-// isAloneInNetwork reports whether Linux shows no other process in this network namespace.
+// isAloneInNetwork reports whether Linux shows that no other process is in this network namespace.
 // Each namespace has its own net/dev, which unlike ns/net is open to other users.
 func isAloneInNetwork() bool {
+	if _, err := os.Stat("/proc/1/net/dev"); err != nil {
+		return false // the mount option hidepid hides other users' processes
+	}
 	own, err := os.Stat("/proc/thread-self/net/dev")
 	self, _ := os.Readlink("/proc/self")
 	processes, _ := os.ReadDir("/proc")

@@ -55,3 +55,28 @@ func TestOnlyAnAddressBeyondLoopbackIsANetwork(t *testing.T) {
 		}
 	}
 }
+
+// Covers R4707. Another user's process may yet start a relay.
+func TestAnAdapterThatCannotSeeOtherUsersIsNotAlone(t *testing.T) {
+	enterNewNetwork(t)
+	must(t, syscall.Unshare(syscall.CLONE_NEWNS))
+	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
+		t.Skipf("cannot make the mounts private: %v", err)
+	}
+	// Kernels before 5.8, where the option would reach every mount of proc, refuse this spelling.
+	if err := syscall.Mount("proc", "/proc", "proc", 0, "hidepid=invisible,gid=65533"); err != nil {
+		t.Skipf("cannot mount proc: %v", err)
+	}
+	other := exec.CommandContext(t.Context(), "sleep", "3600")
+	must(t, other.Start())
+	t.Cleanup(func() { _ = other.Wait() })
+
+	// This thread keeps root as its real user, so that the test can end the other process.
+	const nobody = 65534
+	if _, _, errno := syscall.RawSyscall(syscall.SYS_SETRESUID, 0, nobody, 0); errno != 0 {
+		t.Skipf("cannot change the user: %v", errno)
+	}
+	if lacksNetwork(true) {
+		t.Error("the hidden process was taken for none")
+	}
+}
