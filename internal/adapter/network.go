@@ -29,8 +29,9 @@ func leadsOutside(i net.Interface) bool {
 // isAloneInNetwork reports whether Linux shows that no other process is in this network namespace.
 // Each namespace has its own net/dev, which unlike ns/net is open to other users.
 func isAloneInNetwork() bool {
-	if _, err := os.Stat("/proc/1/net/dev"); err != nil {
-		return false // the mount option hidepid hides other users' processes
+	first, _ := os.Stat("/proc/1/net/dev")
+	if again, _ := os.Stat("/proc/1/task/1/net/dev"); !os.SameFile(first, again) {
+		return false // hidepid hides other users' processes, and gVisor gives each its own file
 	}
 	own, err := os.Stat("/proc/thread-self/net/dev")
 	self, _ := os.Readlink("/proc/self")

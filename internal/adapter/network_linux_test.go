@@ -1,6 +1,7 @@
 package adapter
 
 import (
+	"os"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -59,14 +60,8 @@ func TestOnlyAnAddressBeyondLoopbackIsANetwork(t *testing.T) {
 // Covers R4707. Another user's process may yet start a relay.
 func TestAnAdapterThatCannotSeeOtherUsersIsNotAlone(t *testing.T) {
 	enterNewNetwork(t)
-	must(t, syscall.Unshare(syscall.CLONE_NEWNS))
-	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
-		t.Skipf("cannot make the mounts private: %v", err)
-	}
 	// Kernels before 5.8, where the option would reach every mount of proc, refuse this spelling.
-	if err := syscall.Mount("proc", "/proc", "proc", 0, "hidepid=invisible,gid=65533"); err != nil {
-		t.Skipf("cannot mount proc: %v", err)
-	}
+	replaceProc(t, "proc", "hidepid=invisible,gid=65533")
 	other := exec.CommandContext(t.Context(), "sleep", "3600")
 	must(t, other.Start())
 	t.Cleanup(func() { _ = other.Wait() })
@@ -78,5 +73,32 @@ func TestAnAdapterThatCannotSeeOtherUsersIsNotAlone(t *testing.T) {
 	}
 	if lacksNetwork(true) {
 		t.Error("the hidden process was taken for none")
+	}
+}
+
+// Covers R4707. Under gVisor, each task has its own net/dev, so those files prove nothing.
+func TestAnAdapterThatCannotCompareNamespacesIsNotAlone(t *testing.T) {
+	enterNewNetwork(t)
+	replaceProc(t, "tmpfs", "")
+	for _, task := range []string{"/proc/1", "/proc/1/task/1", "/proc/2"} {
+		must(t, os.MkdirAll(task+"/net", 0o700))
+		must(t, os.WriteFile(task+"/net/dev", nil, 0o600))
+	}
+	must(t, os.Symlink("2", "/proc/self"))
+	must(t, os.Symlink("2", "/proc/thread-self"))
+	if lacksNetwork(true) {
+		t.Error("process 1 was taken to be in another namespace")
+	}
+}
+
+// replaceProc mounts another /proc for the thread that enterNewNetwork has locked.
+func replaceProc(t *testing.T, fileSystem, options string) {
+	t.Helper()
+	must(t, syscall.Unshare(syscall.CLONE_NEWNS))
+	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
+		t.Skipf("cannot make the mounts private: %v", err)
+	}
+	if err := syscall.Mount(fileSystem, "/proc", fileSystem, 0, options); err != nil {
+		t.Skipf("cannot mount %s: %v", fileSystem, err)
 	}
 }
