@@ -70,7 +70,7 @@ func TestWaitingRowLeavesAndReturnsWithItsAgent(t *testing.T) {
 		after := func(d time.Duration, rows int) {
 			t.Helper()
 			time.Sleep(d)
-			if got := len(r.Fleet.Summaries.RowNames()); got != rows {
+			if got := len(readRows(r.Watches, r.Fleet)); got != rows {
 				t.Errorf("%d rows, want %d", got, rows)
 			}
 			aeptest.WantParts(t, r.Get("/sessions"), `"state":"waiting"`, `"open_questions":1`)
@@ -96,7 +96,7 @@ func TestWaitingRowStaysWhileAQuestionIsNotStale(t *testing.T) {
 		after := func(d time.Duration, rows int) {
 			t.Helper()
 			time.Sleep(d)
-			if got := len(r.Fleet.Summaries.RowNames()); got != rows {
+			if got := len(readRows(r.Watches, r.Fleet)); got != rows {
 				t.Errorf("%d rows, want %d", got, rows)
 			}
 		}

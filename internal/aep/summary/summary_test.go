@@ -13,6 +13,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
@@ -229,7 +231,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		r := aeptest.NewRowRig(t)
 		wantRows := func(want ...string) {
 			t.Helper()
-			names := r.Fleet.Summaries.RowNames()
+			names := readRows(r.Watches, r.Fleet)
 			if !slices.Equal(names, want) {
 				t.Errorf("the rows are %q, want %q", names, want)
 			}
@@ -247,7 +249,7 @@ func TestRowsLeaveWithAgeAndNumber(t *testing.T) {
 		for i := range ruleMaxEndedRows + 1 {
 			r.Write(aeptest.SentBy("a", fmt.Sprint(i), "session.ended"))
 		}
-		if rows := r.Fleet.Summaries.RowNames(); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows] != "1" { // after "waits"
+		if rows := readRows(r.Watches, r.Fleet); len(rows) != 1+ruleMaxEndedRows || rows[ruleMaxEndedRows] != "1" { // after "waits"
 			t.Errorf("%d rows", len(rows))
 		}
 	})
@@ -258,7 +260,7 @@ func TestFailedSessionKeepsItsRowOvernight(t *testing.T) {
 	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, log *historytest.Memory) {
 		wantRows := func(r *aeptest.Rig, want ...string) {
 			t.Helper()
-			names := r.Hub.StoredFleet("blue").Summaries.RowNames()
+			names := readRows(r.Watches, r.Hub.StoredFleet("blue"))
 			if !slices.Equal(names, want) {
 				t.Errorf("the rows are %q, want %q", names, want)
 			}
@@ -309,4 +311,14 @@ func TestManyQuestionsMayShareAPosition(t *testing.T) {
 		write("end-"+id, "attention.resolved", `,"subject":"`+id+`"`)
 		wantRow(r, `"state":"active"`)
 	}
+}
+
+// readRows reads a fleet's rows as a watch does, and returns their sessions.
+func readRows(watches *listing.Watches, f *hub.Fleet) (sessions []string) {
+	for _, name := range f.Summaries.RowNames() {
+		if row, ok := watches.RowOf(f, name); ok {
+			sessions = append(sessions, row.Session)
+		}
+	}
+	return sessions
 }
