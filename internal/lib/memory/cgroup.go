@@ -8,21 +8,18 @@ import (
 	"strings"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/sluice-relay/sluice/internal/lib/cgroup"
 )
 
-const (
-	cgroupMount    = "/sys/fs/cgroup"
-	cgroupListPath = "/proc/self/cgroup"
-
-	// unlimited is more than any machine has. Version 1 writes "no limit" as a number above it.
-	unlimited = 1 << 62
-)
+// unlimited is more than any machine has. Version 1 writes "no limit" as a number above it.
+const unlimited = 1 << 62
 
 // ContainerLimit returns the lowest memory limit of the process's cgroup and its
 // ancestors, in version 1 or 2. That includes memory.high, above which the kernel
 // throttles the process. It returns 0 if there is none, or none can be read.
 func ContainerLimit() int64 {
-	limit := limitBelow(cgroupMount, readText(cgroupListPath))
+	limit := limitIn(cgroup.Own())
 	// The library also finds groups that are mounted elsewhere. It does not read
 	// memory.high, and gives up if no mount has the process's path.
 	if hard, err := memlimit.FromCgroup(); err == nil && hard < unlimited {
@@ -31,16 +28,16 @@ func ContainerLimit() int64 {
 	return limit
 }
 
-// limitBelow returns the lowest limit of the groups that list names below mount, or 0.
-func limitBelow(mount, list string) int64 {
+// limitIn returns the lowest limit of a process's groups, or 0.
+func limitIn(tree cgroup.Tree) int64 {
 	read := func(dir, file, prefix string) int64 {
 		return numberIn(readText(filepath.Join(dir, file)), prefix)
 	}
 	// In version 1, a group's statistics include its ancestors' limit.
-	dir := findGroup(filepath.Join(mount, "memory"), list, "memory")
+	dir := tree.Dir("memory")
 	limit := lowest(read(dir, "memory.limit_in_bytes", ""), read(dir, "memory.stat", "hierarchical_memory_limit "))
 
-	for dir := findGroup(mount, list, ""); strings.HasPrefix(dir, mount); dir = filepath.Dir(dir) {
+	for _, dir := range tree.Dirs(cgroup.Unified) {
 		limit = lowest(limit, read(dir, "memory.max", ""), read(dir, "memory.high", ""))
 	}
 	return limit
@@ -53,27 +50,6 @@ func lowest(limits ...int64) int64 {
 		return 0
 	}
 	return slices.Min(limits)
-}
-
-// ownGroup returns the directory of the process's cgroup in version 2.
-func ownGroup() string { return findGroup(cgroupMount, readText(cgroupListPath), "") }
-
-// findGroup looks below mount for the group that list names for a controller, which is ""
-// in version 2. A container without a cgroup namespace sees the host's path in list, and
-// its own group at mount.
-func findGroup(mount, list, controller string) string {
-	for line := range strings.Lines(list) {
-		_, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
-		controllers, path, _ := strings.Cut(rest, ":/")
-		if !slices.Contains(strings.Split(controllers, ","), controller) || !filepath.IsLocal(path) {
-			continue
-		}
-		dir := filepath.Join(mount, path)
-		if _, err := os.Stat(dir); err == nil {
-			return dir
-		}
-	}
-	return mount
 }
 
 // readText returns "" for a file that cannot be read.

@@ -2,9 +2,10 @@ package memory
 
 import (
 	"os"
-	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/sluice-relay/sluice/internal/lib/cgroup"
 )
 
 // Covers R2790.
@@ -20,7 +21,7 @@ func TestTheLowestLimitOfTheGroupsCounts(t *testing.T) {
 		if err := os.CopyFS(mount, tree); err != nil {
 			t.Fatal(err)
 		}
-		if got := limitBelow(mount, list); got != want {
+		if got := limitIn(cgroup.Tree{Mount: mount, List: list}); got != want {
 			t.Errorf("%q with %q: %d, want %d", list, contents, got, want)
 		}
 	}
@@ -36,15 +37,4 @@ func TestTheLowestLimitOfTheGroupsCounts(t *testing.T) {
 	f(v1, 100, files{"memory/memory.limit_in_bytes": none, "memory/docker/abc/memory.limit_in_bytes": "100"})
 	f(v1, 100, files{"memory/memory.limit_in_bytes": "100"})
 	f(v1, 100, files{"memory/memory.limit_in_bytes": none, "memory/memory.stat": "rss 7\nhierarchical_memory_limit 100"})
-}
-
-func FuzzFindGroup(f *testing.F) {
-	mount := f.TempDir()
-	f.Add("0::/..\n", "")
-	f.Add("4:cpu,memory:/a/../..\n", "memory")
-	f.Fuzz(func(t *testing.T, list, controller string) {
-		if dir := findGroup(mount, list, controller); !strings.HasPrefix(dir, mount) {
-			t.Errorf("%q leads out of the mount, to %s", list, dir)
-		}
-	})
 }

@@ -3,6 +3,8 @@ package memory
 import (
 	"path/filepath"
 	"runtime/metrics"
+
+	"github.com/sluice-relay/sluice/internal/lib/cgroup"
 )
 
 // connBytes is what the kernel keeps for a connection beside its buffers (measured).
@@ -34,7 +36,7 @@ type Meter struct {
 func NewMeter(p Plan, conns func() int64) *Meter {
 	m := &Meter{conns: conns}
 	if p.Limited() && ContainerLimit() > 0 {
-		m.statPath = filepath.Join(ownGroup(), "memory.stat")
+		m.statPath = filepath.Join(cgroup.Own().Dir(cgroup.Unified), "memory.stat")
 	}
 	return m
 }
