@@ -33,7 +33,8 @@
 //	in the time that is left, serve the members that are catching up, and check slow ones
 //
 // Each turn matches before it writes, so a busy loop makes larger batches by itself. An
-// adaptive delay ([Sub.AdaptiveDelay]) follows the load: a quiet loop does without it.
+// adaptive delay ([Sub.AdaptiveDelay]) follows the load: a quiet loop does without it. A loop
+// with a core to itself ([Set.AssumeOwnCore]) does so up to a much higher load.
 //
 // The protocol classifies an event when it makes the [stream.Entry]. An urgent entry never
 // waits for a subscription's delay; all others are routine. A droppable entry may be dropped

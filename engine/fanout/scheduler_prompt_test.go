@@ -26,6 +26,13 @@ func newPromptRig(t *testing.T, loops, sessions, viewers int, adaptive bool) *pr
 	return r
 }
 
+func (r *promptRig) withOwnCores() *promptRig {
+	for _, set := range r.Sets {
+		set.AssumeOwnCore()
+	}
+	return r
+}
+
 func (r *promptRig) view(loop int, session string, adaptive bool) *counting {
 	c, sub := new(counting), subscription(r.t, "a", "session:"+session)
 	sub.DelayMillis = 250
