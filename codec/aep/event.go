@@ -30,6 +30,10 @@ type Event struct {
 	hasData   bool
 }
 
+// Clone allocates a copy that shares the event's bytes. If e is a field of a larger
+// value, the copy does not keep that value alive.
+func (e *Event) Clone() *Event { return new(*e) }
+
 // Text returns the event's JSON as received, without surrounding white space.
 // Text that contained CR or LF is compacted to one line (R194). Shared,
 // immutable.

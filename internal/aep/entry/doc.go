@@ -35,12 +35,13 @@
 //
 // An entry is immutable once it is appended, so any goroutine may use it.
 //
+// An entry and its event are one allocation. Whatever keeps an event after its entry has left the
+// buffers keeps a clone. Otherwise the entry would stay alive, and no budget would count it.
+//
 // # Rejected designs
 //
 //   - Writing the fleet into each event when it is admitted: every reader's bytes and
 //     the history would change.
-//   - One allocation for an event and its entry: ingest gains 2 % at most, which is
-//     within the noise.
 //   - Huge pages for the heap: ingest gains about 8 %, but Go has no supported way to
 //     ask for them. The kernel's transparent_hugepage setting decides.
 package entry

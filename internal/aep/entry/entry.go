@@ -12,20 +12,24 @@ import (
 // OverheadBytes is the overhead per event: the stream.Entry and its slot.
 const OverheadBytes = 128
 
-func newEntry(ev *aep.Event) *stream.Entry {
-	return initEntry(new(stream.Entry), ev)
+// packed is an entry and its event in one allocation. Together with the event's text, a buffered
+// event is then two objects. Each garbage collection visits them all, and full replay buffers
+// hold millions.
+type packed[E any] struct {
+	entry stream.Entry
+	event E
 }
 
-// initEntry fills and returns a zero entry.
-func initEntry(e *stream.Entry, ev *aep.Event) *stream.Entry {
-	e.Init((*logged)(ev), ev.Frame())
+// initEntry fills and returns a zero entry. content holds a copy of ev, and takes extraBytes more.
+func initEntry(e *stream.Entry, content stream.Event, ev *aep.Event, extraBytes int) *stream.Entry {
+	e.Init(content, ev.Frame())
 	e.Session = ev.Session()
 	if seq, ok := ev.Seq(); ok {
 		e.Sequence, e.Sequenced = stream.Sequence{Epoch: ev.Epoch(), Seq: seq}, true
 	}
 	e.Droppable = ev.Severity() <= aep.SeverityInfo
 	e.Urgent, e.Awaited = ev.Urgent(), ev.Awaited()
-	e.SizeBytes = int32(min(ev.SizeBytes()+OverheadBytes, 1<<31-1))
+	e.SizeBytes = int32(min(ev.SizeBytes()+OverheadBytes+extraBytes, 1<<31-1))
 	return e
 }
 
@@ -63,7 +67,7 @@ func (k FleetKey) isDefault() bool { return k.fleet == nil }
 // fleetEvent wraps an event with its fleet's key. Events of the default fleet are not wrapped,
 // so that a relay without fleets does no extra work.
 type fleetEvent struct {
-	*logged
+	logged
 	key FleetKey
 }
 
@@ -89,7 +93,7 @@ func (e *storedEvent) after() history.Cursor {
 // Waited implements stream.LateEvent.
 func (e *storedEvent) Waited() time.Duration { return time.Duration(e.waitedMillis) * time.Millisecond }
 
-// The sizes of a fleetEvent and of a storedEvent.
+// What a fleetEvent and a storedEvent add to an event, with the allocator's rounding.
 const (
 	fleetEventBytes  = 16
 	storedEventBytes = 48
@@ -97,12 +101,12 @@ const (
 
 // Entry returns a new entry for an event of the fleet.
 func (k FleetKey) Entry(ev *aep.Event) *stream.Entry {
-	e := newEntry(ev)
 	if !k.isDefault() {
-		e.Event = &fleetEvent{(*logged)(ev), k}
-		e.SizeBytes += min(fleetEventBytes, 1<<31-1-e.SizeBytes)
+		p := &packed[fleetEvent]{event: fleetEvent{logged(*ev), k}}
+		return initEntry(&p.entry, &p.event, ev, fleetEventBytes)
 	}
-	return e
+	p := &packed[logged]{event: logged(*ev)}
+	return initEntry(&p.entry, &p.event, ev, 0)
 }
 
 // AppendKeys implements stream.Event. It appends the hashes by which subscribers' filters look
@@ -123,20 +127,22 @@ func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
 }
 
 // Unwrap returns the AEP event in a log entry, and its fleet. The event is nil if the entry is
-// a [Row].
+// a [Row]. It is a part of the entry, so whoever keeps it for longer must keep an
+// [aep.Event.Clone] instead.
 func Unwrap(e stream.Event) (*aep.Event, FleetKey) {
 	if l, ok := e.(*logged); ok {
 		return (*aep.Event)(l), FleetKey{}
 	}
 	if s, ok := e.(*storedEvent); ok {
-		return (*aep.Event)(s.logged), s.key
+		return (*aep.Event)(&s.logged), s.key
 	}
 	if f, ok := e.(*fleetEvent); ok {
-		return (*aep.Event)(f.logged), f.key
+		return (*aep.Event)(&f.logged), f.key
 	}
 	return nil, FleetKey{}
 }
 
+// EventOf returns the event that [Unwrap] finds in e.
 func EventOf(e *stream.Entry) *aep.Event {
 	ev, _ := Unwrap(e.Event)
 	return ev

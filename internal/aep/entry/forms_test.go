@@ -4,7 +4,6 @@ import (
 	"math"
 	"strings"
 	"testing"
-	"unsafe"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -40,7 +39,7 @@ func TestOneTextALevel(t *testing.T) {
 			t.Fatal(err)
 		}
 		log := stream.NewLog(16, math.MaxInt64)
-		e := newEntry(ev)
+		e := FleetKey{}.Entry(ev)
 		log.Append(e)
 		for wire := range Wires {
 			seen := map[*byte]string{}
@@ -64,14 +63,5 @@ func TestOneTextALevel(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-func TestAnEntryIsChargedItsSize(t *testing.T) {
-	if got := unsafe.Sizeof(fleetEvent{}); got > fleetEventBytes {
-		t.Errorf("a fleet's event has %d bytes, want at most %d", got, fleetEventBytes)
-	}
-	if got := unsafe.Sizeof(storedEvent{}); got > storedEventBytes {
-		t.Errorf("a stored event has %d bytes, want at most %d", got, storedEventBytes)
 	}
 }

@@ -23,15 +23,11 @@ type Prepared struct {
 
 // Prepare returns the Prepared of one of the fleet's events.
 func (k FleetKey) Prepare(ev *aep.Event) Prepared {
-	both := new(struct { // one allocation
-		entry stream.Entry
-		event storedEvent
-	})
-	both.event.fleetEvent = fleetEvent{(*logged)(ev), k}
-	e := initEntry(&both.entry, ev)
-	e.Event = &both.event
-	e.SizeBytes += min(storedEventBytes, 1<<31-1-e.SizeBytes)
-	return Prepared{event: ev, fleet: k, key: DedupeKey(ev), entry: e}
+	p := new(packed[storedEvent])
+	p.event.logged = logged(*ev)
+	p.event.key = k
+	e := initEntry(&p.entry, &p.event, ev, storedEventBytes)
+	return Prepared{event: EventOf(e), fleet: k, key: DedupeKey(ev), entry: e}
 }
 
 // StoredEntry returns a new entry for a record of the history, and its DedupeKey. ev is the

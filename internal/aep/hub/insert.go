@@ -62,7 +62,7 @@ func (h *Hub) summarize(f *Fleet, e *stream.Entry, ev *aep.Event, millis int64, 
 		// These events may send a push notification. A resent event must not send another, and
 		// neither must a second event with the id of an open question.
 		if tell := h.OnNews.Load(); tell != nil && added.IsNew && !added.WasOpen {
-			(*tell)(f, ev, millis)
+			(*tell)(f, ev.Clone(), millis)
 		}
 	}
 	return added
@@ -79,7 +79,7 @@ func (f *Fleet) Spend(w summary.Write, added summary.Added) {
 // NewsFunc is called for each new question from an agent to a person, and each agent run that
 // has finished or failed, once the session's summary has the event. It drives push
 // notifications. millis is when the event was stored. It can run on an event loop, so it must
-// not block.
+// not block. It may keep ev.
 type NewsFunc func(f *Fleet, ev *aep.Event, millis int64)
 
 // DropSession removes a session from f's buffers and summaries and from the in-memory log,

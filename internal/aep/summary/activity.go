@@ -54,7 +54,7 @@ type boundary struct {
 	at       stream.Sequence
 	key, run uint64     // hashes of its question or run, and of the run that it belongs to
 	name     string     // of an open run, or of a tool without its event; for a question, see note
-	event    *aep.Event // of a question or a tool call, unless it is too large
+	event    *aep.Event // a clone of a question or a tool call, unless it is too large
 }
 
 func newActivity(session string) activity {
@@ -294,11 +294,11 @@ func (w *work) dropFunc(list *[]boundary, matches func(boundary) bool) {
 	})
 }
 
-// keptQuestion returns what a summary keeps of a question: the event itself, or for a large one
+// keptQuestion returns what a summary keeps of a question: a clone of the event, or for a large one
 // a copy without its data. It returns nil if even that copy is too large to show in a list.
 func keptQuestion(ev *aep.Event) *aep.Event {
 	if !isLarge(ev) {
-		return ev
+		return ev.Clone()
 	}
 	var scanner aep.Scanner
 	if text := ev.AppendDownlevel(nil, aep.LevelNone); len(text) > maxListedEventBytes || scanner.Scan(text) != nil {

@@ -50,7 +50,7 @@ func (w *work) question(key uint64) *boundary {
 // ask opens a question. m has its position, key and run.
 func (w *work) ask(ev *aep.Event, m boundary) {
 	m.event = keptQuestion(ev)
-	if m.event != ev {
+	if isLarge(ev) {
 		m.name = aep.WordingOf(ev.Text())
 	}
 	w.put(&w.questions, m, maxOpenQuestions)
@@ -70,7 +70,7 @@ func (w *work) takeRepeat(ev *aep.Event) bool {
 		first.note(conflict)
 		w.measure()
 	case first.yieldsTo(ev):
-		first.event = ev
+		first.event = ev.Clone()
 		w.measure()
 	case first.isLargeRestart(ev):
 		first.replaceLarge(ev)
@@ -126,7 +126,7 @@ func (m *boundary) isLargeRestart(ev *aep.Event) bool {
 // from a new source, and keeps the conflict and renamed flags. The fingerprint covers the source,
 // so it is computed again to match the new event.
 func (m *boundary) replaceLarge(ev *aep.Event) {
-	if kept := keptQuestion(ev); kept != nil && kept != ev {
+	if kept := keptQuestion(ev); kept != nil && isLarge(ev) {
 		m.event = kept
 		m.name = strings.TrimSuffix(m.name, m.wording()) + aep.WordingOf(ev.Text())
 	}

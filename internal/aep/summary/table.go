@@ -52,6 +52,7 @@ type Table struct {
 
 // Write is an event on its way into the log.
 type Write struct {
+	// Event is borrowed until return, because it is a part of a log entry. A summary keeps a clone.
 	Event *aep.Event
 	// Stored is its place in the history, or zero without one.
 	Stored  Place

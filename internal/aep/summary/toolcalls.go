@@ -17,7 +17,7 @@ const (
 // startTool takes the latest event, a tool.requested (R1104).
 func (w *work) startTool(ev *aep.Event, m boundary) {
 	if ev.SizeBytes() <= maxKeptCallBytes {
-		m.event = ev
+		m.event = ev.Clone()
 	} else {
 		m.name = toolOf(ev)
 	}
