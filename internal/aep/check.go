@@ -40,3 +40,6 @@ func (m *Module) Commits() bool { return m.History.Enabled() && !m.Cluster.Enabl
 
 // Delays implements surface.Committer.
 func (m *Module) Delays() bool { return m.Delay > 0 }
+
+// HasMinDelay implements surface.Committer.
+func (m *Module) HasMinDelay() bool { return m.MinDelay > 0 }

@@ -58,6 +58,8 @@ type Committer interface {
 	Commits() bool
 	// Delays reports whether its subscribers wait for routine events by default, to save CPU time.
 	Delays() bool
+	// HasMinDelay reports whether they must wait even on a quiet relay.
+	HasMinDelay() bool
 }
 
 // Abandoner is a Module whose settings may leave an earlier run's file unused.

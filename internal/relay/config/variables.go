@@ -95,7 +95,7 @@ func (c *Config) declare(s *settings.Set) {
 	s.Add("SLUICE_DRAIN", "0s", settings.Seconds(&c.Drain, 0, maxDrain),
 		"time over which a shutdown spreads its disconnects, at most 10m")
 	s.Add("SLUICE_LOOPS", "0", settings.Int(&c.Loops, 0, MaxLoops),
-		"number of event loops; 0 means one per core, less one with a history.db and a delay")
+		"number of event loops; 0 means one per core, but a history.db may keep one core to itself")
 	s.Add("SLUICE_COMPRESS", "auto", settings.Enum(&c.Compress, "auto on off", fanout.CompressAuto, fanout.CompressOn, fanout.CompressOff),
 		"compress events for consumers that accept it: auto (where many get the same events), on or off")
 	s.Add(envSendBuffer, "256KiB", settings.Size(&c.SendBufferBytes, minSendBuffer, maxSendBuffer),
