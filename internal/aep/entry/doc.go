@@ -42,6 +42,10 @@
 //
 //   - Writing the fleet into each event when it is admitted: every reader's bytes and
 //     the history would change.
+//   - Fewer pointers in an entry, or all of them side by side: a collection gains 1 % at most.
+//     Its time goes into one cache miss for each object, not for each pointer.
+//   - A lower GOMAXPROCS, which leaves the collector fewer idle workers: events wait somewhat
+//     less during a collection, but the relay takes a tenth more CPU time.
 //   - Huge pages for the heap: ingest gains about 8 %, but Go has no supported way to
 //     ask for them. The kernel's transparent_hugepage setting decides.
 package entry

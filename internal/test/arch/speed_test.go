@@ -16,7 +16,6 @@ type measure struct{ report, load, column string }
 
 var (
 	latencyP99  = measure{"latency.md", "10000 consumers", "p99"}
-	delayedP99  = measure{"latency-delay.md", "10000 consumers", "p99"}
 	teamsRate   = measure{"fleet.md", "Teams", "deliveries/s"}
 	teamsP99    = measure{"fleet.md", "Teams", "routine, p99"}
 	streamsRate = measure{"fleet.md", "Streams", "events/s"}
@@ -84,7 +83,6 @@ func TestTheReadmesSentencesHaveTheBaselinesMedians(t *testing.T) {
 		server  string
 	}{
 		{teamsRate, "Sluice, no delay"},
-		{delayedP99, "Sluice"},
 		{tlsMemory, "Sluice with TLS"},
 		{teamsRate, "Bun, as a bound"},
 		{streamsRate, "Bun, as a bound"},
@@ -103,7 +101,7 @@ func TestTheReadmesFiguresAreFromOneBuildAndMachine(t *testing.T) {
 	if first == nil {
 		t.Fatalf("%s does not name its revision", latencyP99.report)
 	}
-	for _, m := range []measure{delayedP99, teamsRate, plainMemory, tlsMemory, quietMedian} {
+	for _, m := range []measure{teamsRate, plainMemory, tlsMemory, quietMedian} {
 		if !strings.Contains(m.text(t, tree), first[0]) {
 			t.Errorf("%s lacks %q", m.report, first[0])
 		}

@@ -66,8 +66,9 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 5
           # The relay fits its buffers to the memory limit, and its event loops to the CPU limit.
+          # It counts on a core for each loop, so on a full node raise the CPU request to the limit.
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
+            requests: {cpu: "1", memory: 1Gi}
             limits: {cpu: "2", memory: 1Gi}
           securityContext:
             allowPrivilegeEscalation: false
