@@ -85,6 +85,7 @@ func (x *Index[T]) cost(keys []uint64) int {
 
 // Remove removes an item that Add returned. Call it at most once per item.
 func (x *Index[T]) Remove(it *IndexItem[T]) {
+	x.found = nil // it would keep the value alive, and a caller may still be reading it
 	if it.scan {
 		x.scan = removeSlot(x.scan, it.at[0])
 	}
