@@ -319,6 +319,9 @@ func (m *Member) setLagging(v bool) {
 	} else {
 		m.group.lagging--
 	}
+	if m.group.lagging == 0 {
+		m.group.recent = nil // those batches keep their events alive
+	}
 }
 
 // proceed schedules the member's next step. Call it after any change that may
