@@ -146,7 +146,8 @@ func New(cfg Config, log *stream.Log) *Buffers {
 // limit, Put trims the lowest entries of the least recently written sessions
 // (R175), and as a last resort e itself.
 //
-// e.Session and e.Sequence must be set and e not yet appended. Any goroutine.
+// e.Session and e.Sequence must be set and e not yet appended. Put replaces e.Session with
+// an equal string that keeps no event alive. Any goroutine.
 func (b *Buffers) Put(e *stream.Entry, key Key) (buffered bool) { return b.Insert(e, key).Buffered }
 
 // Insert is Put with a full account of what happened.
@@ -248,6 +249,9 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key, millis int64) Outc
 // it assigns the log position by which entries and sessions are ordered. The caller
 // holds sh.mu.
 func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key, millis int64) (o Outcome) {
+	// The entry's own name may be a substring of its event. Subscribers keep the name in
+	// their positions, and would keep the whole event with it.
+	e.Session = s.name
 	s.written = b.log.Append(e)
 	s.millis = millis
 	before := s.size()
