@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/report"
 )
@@ -140,7 +141,11 @@ func (r *running) start() error {
 		go r.watch(h.journal)
 		go r.host.Every(outageTick, r.checkOutage)
 	}
-	go r.host.Every(time.Second, r.Tick)
+	machineBytes := platform.MachineBytes()
+	go r.host.Every(time.Second, func() {
+		r.Tick()
+		r.Hub().CheckMachine(machineBytes)
+	})
 	var seen int64
 	go r.host.Every(reclaimInterval, func() {
 		if now := r.DroppedBytes(); now-seen >= reclaimBytes {

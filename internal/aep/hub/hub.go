@@ -78,6 +78,7 @@ type Hub struct {
 	refused, overRate atomic.Int64
 	secondTexts       atomic.Int64
 	reruns            atomic.Int64
+	warnedOfMachine   atomic.Bool
 	placesRefused     atomic.Int64
 	summariesExceed   atomic.Bool
 	retention         retention
