@@ -228,6 +228,7 @@ func (m *Member) readLog(limit stream.Pos) {
 			}
 		}
 		p = k.after(p, limit, len(b.recs) > frames)
+		b.appendTrailerIfDue()
 	}
 	m.cursor = p
 	m.notePlace(last, false)

@@ -16,6 +16,7 @@ type Cursor struct {
 	Framer stream.Framer
 	// Trailer, unless it is 0, makes each batch end with an extra frame, and selects that
 	// frame's format. The frame is made from the subscription's last entry in the batch.
+	// While the member catches up, its batches also have one after every TrailerBytes.
 	Trailer stream.Form
 
 	since stream.Pos // the log's next position when it subscribed
@@ -25,6 +26,12 @@ type Cursor struct {
 	entry              *stream.Entry
 	known, undelivered bool
 }
+
+// TrailerBytes is about how far apart the trailers are for a member that catches up, before
+// compression. A slow peer must reach one before its keep-alive gives up on a pong that waits
+// behind the backlog, or else it resumes at the same place for ever. An Archive that supplies
+// frames, rather than entries, must include the trailers itself.
+const TrailerBytes = 16 << 10
 
 // Archive supplies what precedes the log. Loop only.
 type Archive interface {
@@ -162,6 +169,7 @@ func (m *Member) archiveStep() (more bool) {
 		switch step = t.sub.Cursor.Archive.Next(); {
 		case step.Entry != nil && t.sub.Selector.Match(step.Entry.Event):
 			m.appendEntry(b, step.Entry, t.sub, false)
+			b.appendTrailerIfDue()
 		case step.Frame != nil:
 			b.appendOwn(append(b.bytes, step.Frame...), Record{size: uint32(len(step.Frame)), loaded: step.Loaded})
 		}
@@ -191,10 +199,18 @@ func (m *Member) enterLog(s *Sub, p stream.Pos) {
 	}
 }
 
-// appendTrailer ends a batch that a member has read by itself with a trailer (see
-// Cursor.Trailer), if the batch has an event for a subscription that wants one.
+// appendTrailerIfDue calls appendTrailer once in TrailerBytes. Call it only between entries,
+// because a trailer must follow its entry's frames for all subscriptions.
+func (b *Batch) appendTrailerIfDue() {
+	if len(b.bytes)-b.coveredBytes >= TrailerBytes {
+		b.appendTrailer()
+	}
+}
+
+// appendTrailer appends a trailer (see Cursor.Trailer) to a batch that a member reads by
+// itself, if a subscription that wants one has got an event since the last call.
 func (b *Batch) appendTrailer() {
-	for i := len(b.recs) - 1; i >= 0 && b.recs[i].entry != nil; i-- {
+	for i := len(b.recs) - 1; i >= 0 && int(b.ends[i]) > b.coveredBytes && b.recs[i].entry != nil; i-- {
 		r := Record{entry: b.recs[i].entry, own: b.recs[i].own, trailer: true}
 		if c := r.own.Cursor; c != nil {
 			if c.Trailer != 0 {
@@ -203,9 +219,10 @@ func (b *Batch) appendTrailer() {
 				b.appendOwn(append(b.bytes, frame...), r)
 				b.trailers++
 			}
-			return
+			break
 		}
 	}
+	b.coveredBytes = len(b.bytes)
 }
 
 // trailerOf returns the record of the frame that ends a batch of recs, if one of them is for a

@@ -11,8 +11,9 @@ type Batch struct {
 	buf   []byte   // pooled memory of bytes, kept for the next use
 	recs  []Record // recs[i] describes frame i; nil if the frames are not events
 
-	trailers int // how many of recs are trailers
-	size     int // of a group's frames, before encoding
+	trailers     int // how many of recs are trailers
+	coveredBytes int // how many of bytes need no further trailer; see appendTrailer
+	size         int // of a group's frames, before encoding
 
 	units []unit // empty unless bytes are in a Coding
 	saved int    // bytes that compression saved

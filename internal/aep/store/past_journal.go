@@ -223,6 +223,7 @@ type logPage struct {
 	sent    int
 	at      history.Cursor // after the page
 	told    history.Cursor // the last cursor that a frame has sent to the client
+	toldEnd int            // where in bytes the last frame of addCursor ends
 }
 
 // schedule asks for the page's next job, unless there is an error.
@@ -283,13 +284,20 @@ func (p *logPage) count() {
 // finish ends the page with its cursor, and hands it to the loop.
 func (p *logPage) finish(failed bool) {
 	if p.at != p.told {
-		p.add(entry.AppendCursor(p.bytes, p.r.wire, p.at))
+		p.addCursor(p.at)
 	}
 	p.r.s.pagesRead.Add(1)
 	p.r.w.OnLoop(func() { p.past.take(p.r, p, failed) })
 }
 
 func (p *logPage) add(bytes []byte) { p.bytes, p.ends = bytes, append(p.ends, len(bytes)) }
+
+// addCursor adds a frame that only moves the client's cursor.
+func (p *logPage) addCursor(at history.Cursor) {
+	p.add(entry.AppendCursor(p.bytes, p.r.wire, at))
+	p.told = at
+	p.toldEnd = len(p.bytes)
+}
 
 // Event implements history.Visitor.
 func (p *logPage) Event(rec *history.Record) (more bool) {
@@ -325,6 +333,8 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 	p.past.trimmed = false
 	if p.r.wire != entry.WireSocket {
 		p.told = rec.After
+	} else if len(p.bytes)-p.toldEnd >= fanout.TrailerBytes {
+		p.addCursor(rec.After)
 	}
 	return len(p.bytes) < p.limit
 }
