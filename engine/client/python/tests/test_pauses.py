@@ -102,17 +102,27 @@ class Unconnected(unittest.IsolatedAsyncioTestCase):
         await asyncio.wait(calls)
         self.assertEqual(len(client._outbox), 0)
 
-    @patch("sluice_client._turns._PAUSE_SECONDS", 0)  # each call follows a long step
-    async def test_four_calls_wait_for_a_hanging_handshake(self) -> None:  # R2755
+    async def test_later_waits_for_a_handshake_follow_the_steps(self) -> None:  # R2755
         client = connect()
         session = client.session()
         turns = client._outbox.turns
-        with patch.object(turns._opened, "wait") as wait:
-            for handshakes in (1, 2):
-                turns.set_opening(True)
-                for _ in range(20):
+
+        async def waits_after(*steps: float) -> list[float]:
+            with patch.object(turns._opened, "wait") as wait:
+                for seconds in steps:
+                    clock.monotonic.return_value += seconds
                     await session.emit("tool.completed")
-                self.assertEqual(wait.await_count, 4 * handshakes)
+            return [round(call.args[0], 3) for call in wait.await_args_list]
+
+        with patch("sluice_client._turns.time") as clock:
+            clock.monotonic.return_value = 1.0
+            await session.emit("session.started")
+            for _ in range(2):
+                turns.set_opening(True)
+                self.assertEqual(await waits_after(0.1, 0.1, 0.1, 0.1), [0.25] * 4)
+                self.assertEqual(await waits_after(0.1, 1, 60), [0.01, 0.1, 0.25])
+                turns.set_opening(False)
+                self.assertEqual(await waits_after(0.1, 60), [])
 
     async def test_only_a_pipe_waits_if_a_full_queue_fails(self) -> None:  # R2754
         client = connect(max_pending=2000, timeout=3600, fail_when_full=True)
