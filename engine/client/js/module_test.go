@@ -106,6 +106,6 @@ func TestAWatchYieldsAtAPauseAndInAnOutage(t *testing.T) {
 }
 
 // Covers R2755.
-func TestNodeJoinsOnlyTheWritesOfABacklog(t *testing.T) {
+func TestNodeJoinsOnlyTheWritesOfABacklogOrACommand(t *testing.T) {
 	runNode(t, "testdata/joining.mjs")
 }

@@ -111,6 +111,17 @@ export class Connection {
 		socket.send(text);
 	}
 
+	/** Joins the messages that a function sends, where the host allows it. @param {() => void} write must run no code of the program */
+	joinWrites(write) {
+		const { joiner } = this.link;
+		joiner?.start();
+		try {
+			write();
+		} finally {
+			joiner?.flush();
+		}
+	}
+
 	/** @param {"caller" | "check"} waiter */
 	ping(waiter = "caller") {
 		this.send(`{"type":"ping","t":${Date.now()}}`);

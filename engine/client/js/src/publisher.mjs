@@ -136,7 +136,7 @@ export class Publisher {
 			if (message.type === "hello") this.#resume(connection, message.capabilities?.experimental ?? {}, signal);
 			if (message.type === "pong") this.outbox.notePong(message);
 			if (message.type === "error") this.outbox.noteError(message);
-			if (message.type?.includes(".")) this.#receive(message, text);
+			if (message.type?.includes(".")) connection.joinWrites(() => this.#receive(message, text));
 			this.#previous = message;
 		}).catch((error) => {
 			this.#noAnswers = undefined;
@@ -179,7 +179,11 @@ export class Publisher {
 		}
 	}
 
-	/** @param {Json} event a command @param {string} text */
+	/**
+	 * Its writes are joined: Node passes one write to TLS in each turn, and the program may block as soon as it has its answer.
+	 * So it must run no code of the program. Handlers run after it has returned.
+	 * @param {Json} event a command @param {string} text
+	 */
 	#receive(event, text) {
 		// The sender of a dropped command retries. An acknowledgement repeats the ID, so that must fit into an event.
 		if (this.isClosed || !this.outbox.hasReserve() || event.id.length > 4096) return;

@@ -1,4 +1,4 @@
-// Node joins the writes of a backlog, and writes any other event before emit returns.
+// Node joins the writes of a backlog and those that a command causes. It writes any other event before emit returns.
 
 import assert from "node:assert/strict";
 import { channel } from "node:diagnostics_channel";
@@ -7,6 +7,7 @@ import { connect } from "../client.mjs";
 
 /** @type {string[][]} the types of the messages in each system call */
 const writes = [];
+let questionID = "";
 let socket = /** @type {NodeSocket} */ ({});
 
 const tcp = new Writable({
@@ -27,6 +28,8 @@ class NodeSocket extends EventTarget {
 	onopen = () => {};
 	/** @type {((message: {data: string}) => void) | undefined} */
 	onmessage;
+	/** @type {(type: string) => void} */
+	beforeSend = () => {};
 
 	/** @param {string} _ @param {{headers: object}} options */
 	constructor(_, { headers }) {
@@ -41,6 +44,9 @@ class NodeSocket extends EventTarget {
 
 	/** @param {string} text */
 	send(text) {
+		const { type, id } = JSON.parse(text);
+		if (type === "attention.requested") questionID = id;
+		this.beforeSend(type);
 		tcp.write(text);
 	}
 
@@ -55,7 +61,8 @@ class NodeSocket extends EventTarget {
 Object.assign(globalThis, { WebSocket: NodeSocket });
 performance.now = () => 0; // the window only grows
 
-const client = connect({ url: "http://127.0.0.1:1", token: "t" });
+let onPause = () => {};
+const client = connect({ url: "http://127.0.0.1:1", token: "t", commands: { "control.pause": () => onPause() }, onProblem() {} });
 const session = client.session("s");
 const type = "x.acme.step.logged";
 const written = () => writes.flat().filter((each) => each === type).length;
@@ -71,5 +78,40 @@ for (let count = 1; count <= 50; count++) {
 	session.emit(type, { text: "x".repeat(4096) });
 	assert.equal(written(), count);
 }
+
+/** Asks, and has the relay send a command. Returns the events of each write until the program goes on. @param {string} command */
+async function writesFor(command) {
+	const asked = session.ask("Deploy?");
+	await client.flush();
+	writes.length = 0;
+	socket.answer({ type: command, id: command, session: "s", subject: questionID, data: { answer: { option: "allow" } } });
+	await asked.catch(() => {});
+	return writes.map((types) => types.filter((each) => each !== "ping"));
+}
+
+// TLS passes one write in each turn of the loop, and the program may block as soon as it has its answer.
+assert.deepEqual(await writesFor("control.attention.respond"), [["control.accepted", "attention.answered", "attention.resolved"]]);
+assert.deepEqual(await writesFor("control.cancel"), [["control.accepted", "attention.resolved"]]);
+
+// A handler may block too, so its events are not held.
+const writtenInHandler = await new Promise((resolve) => {
+	onPause = () => {
+		session.emit(type);
+		resolve(written());
+	};
+	socket.answer({ type: "control.pause", id: "pause", session: "s" });
+});
+assert.equal(writtenInHandler, 1);
+
+// A failure leaves nothing held.
+await client.flush();
+await new Promise((resolve) => {
+	socket.beforeSend = () => {
+		resolve(undefined);
+		throw new Error("the socket has failed");
+	};
+	socket.answer({ type: "control.resume", id: "resume", session: "s" });
+});
+assert.equal(tcp.writableCorked, 0);
 console.log("passed");
 process.exit();
