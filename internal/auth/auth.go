@@ -41,10 +41,11 @@ type Auth struct {
 	valid atomic.Pointer[tokenSet] // nil without a token
 
 	// Each has its own lock.
-	usage  usage
-	counts counterTable
-	fleets fleetTable
-	pool   pool
+	usage        usage
+	counts       counterTable
+	fleets       fleetTable
+	pool         pool
+	emptyFilters emptyFilters
 }
 
 // credential numbers the grants of listed tokens, and is never reused. Other

@@ -108,6 +108,7 @@ func (a *Auth) verifySigned(text string) (*Grant, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.emptyFilters.note(g)
 	return a.issue(*g), nil
 }
 
@@ -125,12 +126,16 @@ func grantOf(token *signed.Token) (*Grant, error) {
 }
 
 // WatchKeys keeps the issuers' keys up to date until stop is called. It calls
-// changed on its own goroutine when a key may have been removed.
+// changed on its own goroutine when a key may have been removed. It also warns
+// of issuers that sign an empty filter.
 func (a *Auth) WatchKeys(log *slog.Logger, changed func()) (stop func()) {
 	var running sync.WaitGroup
 	stopped := make(chan struct{})
 	running.Go(func() {
-		poll := func() { a.pollKeys(time.Now(), log, changed) }
+		poll := func() {
+			a.pollKeys(time.Now(), log, changed)
+			a.emptyFilters.warn(log, a.issuers())
+		}
 		poll()
 		tick.Every(keyPollInterval, stopped, poll)
 	})
