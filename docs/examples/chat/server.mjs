@@ -25,6 +25,7 @@ const sign = (claims) => new SignJWT({ iss: "sluice", aud: "sluice", fleet: "cha
 
 app.get("/token", async (c) => {
 	const { user } = c.var;
+	if (!user) return c.text("Sign in.", 401);
 	return c.text(await sign({ sub: user, scope: "sluice:observe sluice:control", filter: { chatuser: user } }));
 });
 

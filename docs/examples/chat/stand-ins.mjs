@@ -8,7 +8,7 @@ function find(headers) {
 	return ["alice", "bob"].find((user) => headers.get("authorization") === `Basic ${btoa(`${user}:demo`)}`);
 }
 
-/** Returns the user of a request that `guard` has admitted. @param {Pick<Headers, "get">} headers */
+/** Returns the user of a request that `guard` has admitted. It must throw if nobody is signed in. @param {Pick<Headers, "get">} headers */
 export function userOf(headers) {
 	const user = find(headers);
 	if (!user) throw new Error("nobody is signed in");

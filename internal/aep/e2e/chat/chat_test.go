@@ -104,6 +104,21 @@ func TestTheTransportMendsOrReportsAGap(t *testing.T) {
 	}
 }
 
+func TestTheTokenRoutesSignNothingWithoutAUser(t *testing.T) {
+	modules := packages.Modules(t)
+	root, err := filepath.Abs(manual.Path(t, ".."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, access := signingKey(t)
+	relay := testrelay.SpawnKilled(t, access, "SLUICE_SURFACES=aep")
+	options := map[string]string{"root": root, "key": key, "relay": "http://" + relay.Addr}
+	script := nodetest.Run(t, modules, options, "nobody.mjs", "site.mjs")
+	for line := ""; line != "passed"; {
+		script.Next(&line)
+	}
+}
+
 // signingKey returns a private key in PEM, and the setting that trusts it.
 func signingKey(t *testing.T) (key, access string) {
 	public, private, err := ed25519.GenerateKey(nil)
