@@ -10,9 +10,11 @@
 // truncated at every level, so that a relay accepts the event.
 //
 // A secret is recognized by its name (names.go, assignment.go, change.go), by its
-// place in a command line or connection string (programs.go, rules.go), or by its form
-// (forms.go). What only says where a secret comes from stays (reference.go). The
-// rules search both the text and what a terminal shows of it (screen.go,
+// place in a command line or connection string (programs.go, rules.go,
+// powershell.go), or by its form (forms.go). What only says where a secret comes
+// from stays (reference.go).
+//
+// The rules search both the text and what a terminal shows of it (screen.go,
 // escape.go). The search takes time in proportion to the text.
 //
 // Patterns cannot find every secret: an encoded one, or a password in prose,

@@ -94,6 +94,9 @@ func findArguments(found []match, s string) []match {
 			afterSetter = 2
 		}
 		activate(&active, w.program())
+		if file, ok := w.asPathEnd(s); ok {
+			activate(&active, file.program())
+		}
 	}
 	return found
 }

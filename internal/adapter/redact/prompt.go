@@ -112,8 +112,9 @@ func mayRun(before, value string) bool {
 	if !strings.HasSuffix(before, "=") {
 		value = withoutScheme(value)
 	}
+	isBare := quotedEnd(value, 0) == 0
 	value = unquote(value)
 	before = strings.ReplaceAll(before[max(0, len(before)-contextBytes):], "\\\n", "")
 	return strings.ContainsFunc(value, func(r rune) bool { return r <= ' ' || strings.ContainsRune("$`;|&<>()\\\"'*?[{#", r) }) ||
-		commandPlace().MatchString(before) || arrow().MatchString(before)
+		commandPlace().MatchString(before) || arrow().MatchString(before) || (isBare && psAssignment().MatchString(before))
 }

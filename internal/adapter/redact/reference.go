@@ -7,7 +7,7 @@ import (
 
 const (
 	// variable leaves out $name in lower case, which may be a password.
-	variable = `(?:\$[A-Z_][A-Z0-9_]*|\$[1-9]|\$\{\w+(?::?-(?:\$[A-Z_]+)?|:?\?[\w ]*)?\}|\$\{\{ *[\w.]+ *\}\})`
+	variable = `(?:\$[A-Z_][A-Z0-9_]*|\$(?i:env):\w+|\$[1-9]|\$\{\w+(?::?-(?:\$[A-Z_]+)?|:?\?[\w ]*)?\}|\$\{\{ *[\w.]+ *\}\})`
 	// wildcard is a regular expression without a letter or digit of its own.
 	wildcard = `(?:\.[*+]|\\s|\[\^.\])(?:\\[a-z]|[^\pL\pN])*`
 	// anyScheme may precede the value of an authorization header.
@@ -15,10 +15,11 @@ const (
 )
 
 var (
-	// reference is a list of variables, a path, a switch or a wildcard.
+	// reference is a list of variables, a path, a switch, a wildcard, or the cmdlet
+	// whose argument is the secret.
 	reference = lazy(`^` + anyScheme + `(?:` + variable + `(?:[ :]` + variable + `)+|` +
 		`(?:` + variable + `|~|\.\.?)(?:/[\w./@-]*)?|/(?:[a-z]{2,12}|Users)/[\w./@-]*|/[a-z]*|` +
-		`(?i:true|false|null|none|yes|no|on|off|0|1)|` + wildcard + `|)$`)
+		`(?i:true|false|null|none|yes|no|on|off|0|1)|` + wildcard + `|\(?` + toSecureString + `|)$`)
 
 	substitution = lazy(`^` + anyScheme + `\$\(([^()]*)\)$`)
 	// fetches is a command that reads, generates or filters a secret, and does

@@ -169,6 +169,7 @@ func (r *Redactor) find(s string, end int, k kind) []match {
 	for _, rule := range placeRules {
 		placed = rule.find(placed, s, lower)
 	}
+	placed = findWindowsSecrets(placed, s, lower)
 	found = append(found, withoutVariables(findNamedValues(placed, s, lower), s)...)
 	found = findManifestData(found, s, lower)
 	found = findChangesInWords(found, s)

@@ -72,6 +72,7 @@ func TestTruncationKeepsNoPartOfASecret(t *testing.T) {
 
 func FuzzText(f *testing.F) {
 	f.Add("token = <<-EOT\n", `name: pw value: a -> [-b-]{+`, 99)
+	f.Add(`net use \\a\b c^é; .\mysql.exe -pd; $p = ConvertTo-SecureString "`, `"; user-secrets set "a:pw" é`, 200)
 	f.Add(`token="a `, "\" /home/é", 12)
 	r := New(Options{Home: "/srv/me", Secrets: []string{"abab"}})
 	f.Fuzz(func(t *testing.T, before, after string, limit int) {

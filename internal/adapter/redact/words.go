@@ -14,9 +14,22 @@ type word struct {
 
 func (w word) end() int { return w.start + len(w.text) }
 
-// program returns the word without a directory or ".exe".
+// program returns the word without a directory or ".exe". Windows ignores case.
 func (w word) program() string {
-	return strings.TrimSuffix(w.text[strings.LastIndexAny(w.text, `/\`)+1:], ".exe")
+	name := w.text[strings.LastIndexAny(w.text, `/\`)+1:]
+	if stem := len(name) - len(".exe"); stem >= 0 && strings.EqualFold(name[stem:], ".exe") {
+		return strings.ToLower(name[:stem])
+	}
+	return name
+}
+
+// asPathEnd returns the word with the byte before it, and reports whether that may be
+// the end of a Windows path. [words] takes the \m of bin\mysql for an escape.
+func (w word) asPathEnd(s string) (word, bool) {
+	if w.start < 2 || s[w.start-2] != '\\' || strings.HasPrefix(s[w.end():], `\`) {
+		return w, false
+	}
+	return word{s[w.start-1 : w.end()], w.start - 1, w.first}, true
 }
 
 // words splits a command line. It is no shell parser: it also splits quoted

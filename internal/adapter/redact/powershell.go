@@ -1,0 +1,69 @@
+package redact
+
+import (
+	"regexp"
+	"strings"
+)
+
+const (
+	// psQuoted is a string of PowerShell, where a backtick or a second quote escapes.
+	psQuoted = "(?:\"(?:[^\"`\\n]|`.)*\")+" + `|(?:'[^'\n]*')+|\\"[^"\n]*"`
+	// psWord is a word that starts no flag, variable, expression or comment. In cmd.exe,
+	// a caret escapes. A parenthesis at the end belongs to the text around the word.
+	psWord = "[^-/$(){}#`" + `\\\s"';|&<>](?:\)*(?:\^\S|[^)\s"';|&<>]))*`
+
+	toSecureString = `(?i:ConvertTo-SecureString)`
+	secureSwitch   = `(?i: +-(?:AsPlainText|Force))`
+
+	netUse      = wordStart + `net(?:\.exe)? +use`
+	netSwitches = `(?: +/\w+(?::(?:"[^"\n]*"|[^\s"';|&<>]+|'[^'\n]*'))?)*`
+	netDevice   = `(?: +(?:\w+:|\*))?`
+	netShare    = ` +(?:\\?"\\\\[^"\n]*"|'\\\\[^'\n]*'|\\\\[^\s"';|&<>()]+)`
+	// noNetPassword is a redirection, the request for a prompt or a variable of cmd.exe.
+	noNetPassword = `\d>|"?(?:\*|%\w+%)"?(?:[\s;|&)]|$)`
+
+	dotnetOptions = `(?: +(?:-p|--project|-c|--configuration|--id) +(?:` + quoted + `|[^\s"';|&<>]+))*`
+)
+
+// windowsRules find passwords by their place in commands of PowerShell and cmd.exe.
+var windowsRules = []rule{
+	newRule(secret, "-securestring", toSecureString+` +(`+psQuoted+`)`).only(isLiteral),
+	// Without quotes, only a flag tells a password from prose.
+	newRule(secret, "-securestring", toSecureString+` +(`+psWord+`)`+secureSwitch).only(isLiteral),
+	newRule(secret, "-securestring", toSecureString+`(?:`+secureSwitch+`|(?i: +-String))+[ :]+(`+psQuoted+`|`+psWord+`)`).only(isLiteral),
+	newRule(secret, "-securestring", `(?:^|[;(\n]|\$\w+ *=) *(`+psQuoted+`) *\| *`+toSecureString).only(isLiteral),
+	newRule(secret, `\\`, `(?i)`+netUse+netSwitches+netDevice+netSwitches+netShare+netSwitches+
+		` +(?:`+noNetPassword+`|(`+psQuoted+`|`+psWord+`))`).only(isLiteral),
+}
+
+// dotnetSettings have a setting's name in group 1, and its value in group 2. They are
+// listed by a text that every match contains.
+var dotnetSettings = map[string]func() *regexp.Regexp{
+	"setenvironmentvariable": lazy(`(?i)SetEnvironmentVariable\(\s*\\?["']([\w.:-]+)\\?["']\s*,\s*(` + psQuoted + `)`),
+	"user-secrets": lazy(`user-secrets` + dotnetOptions + ` +set` + dotnetOptions + ` +[\\"']*(\w[\w.:-]*)[\\"']*` + dotnetOptions +
+		` +((?:` + quoted + `)+|` + psQuoted + `|` + psWord + `)`),
+}
+
+// findWindowsSecrets appends the secrets in commands of PowerShell, cmd.exe and .NET.
+func findWindowsSecrets(found []match, s, lower string) []match {
+	for _, rule := range windowsRules {
+		found = rule.find(found, s, lower)
+	}
+	for hint, pattern := range dotnetSettings {
+		if !strings.Contains(lower, hint) {
+			continue
+		}
+		for _, m := range pattern().FindAllStringSubmatchIndex(s, -1) {
+			level := secrecyOf(s[m[2]:m[3]])
+			value := s[m[4]:m[5]]
+			isSecret := level == always || (level == ifRandom && looksRandom(unquote(value)))
+			if isSecret && isLiteral(value) {
+				found = append(found, match{m[4], m[5], secret})
+			}
+		}
+	}
+	return found
+}
+
+// psAssignment ends the text before a value that PowerShell runs, unless it is in quotes.
+var psAssignment = lazy(`(?:^|[;({"'\n])[ \t]*\$[\w:]+[ \t]*=[ \t]*$`)

@@ -1,0 +1,67 @@
+package redact
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+// R1432
+func TestPasswordsInWindowsCommandsAreFound(t *testing.T) {
+	checkHidden(t, weakPassword(), `
+$password = ConvertTo-SecureString "§" -AsPlainText -Force
+$p=convertto-securestring -AsPlainText -Force -String '§';Restart-Computer
+ConvertTo-SecureString § -AsPlainText; ConvertTo-SecureString -String:§
+New-LocalUser ann -Password (ConvertTo-SecureString -AsPlainText §)
+$p = '§' | ConvertTo-SecureString -AsPlainText -Force
+[Environment]::SetEnvironmentVariable("DB_PASSWORD", "§", "User")
+[System.Environment]::SetEnvironmentVariable( 'DB_PASS','§');Restart-Computer
+dotnet user-secrets set "Db:Password" "§" --project Shop
+dotnet user-secrets -p Shop set --id 7 'Mail:ApiKey' §;reboot
+dotnet user-secrets set "ConnectionStrings:Shop" "Server=db;Password=§;Database=shop"
+net use Z: \\files\share § /user:corp\ann /persistent:yes
+NET.EXE USE * "\\files\my share" /USER:"corp\ann b" "§"&dir
+(net use /user:ann \\files\c$ §) && net use \\files\d$ §>nul
+{"command":"cd a\nnet use \\\\files\\share § /user:ann"}
+& "C:\Program Files\MySQL\bin\mysql.exe" -uroot -p§
+.\redis-cli -a §; C:\Tools\7z.exe x -p§ a.7z; C:\Tools\SQLCMD.EXE -P §
+{"command":"C:\\bin\\mysql.exe -p§"}`)
+}
+
+// REDACT-6
+func TestWindowsCommandKeepsWhatMustBeJudged(t *testing.T) {
+	checkHidden(t, "", `
+$password = ConvertTo-SecureString $plain -AsPlainText; ConvertTo-SecureString "$env:DB_PASS" -AsPlainText
+ConvertTo-SecureString (Remove-Item a) -AsPlainText; ConvertTo-SecureString -String $(Remove-Item a)
+cat a | ConvertTo-SecureString -AsPlainText -Force↵Restart-Computer
+sudo "reboot" | ConvertTo-SecureString; echo ConvertTo-SecureString is a cmdlet
+[Environment]::SetEnvironmentVariable("Path", "C:\bin"); [Environment]::SetEnvironmentVariable("SORT_KEY", "name")
+[Environment]::SetEnvironmentVariable("TOKEN", $null); [Environment]::SetEnvironmentVariable("TOKEN", (Remove-Item a))
+dotnet user-secrets set "Db:Password"; sudo reboot; dotnet user-secrets set "Db:Host" db1
+net use Z: /delete; net use Z: \\files\share * /user:ann; net use \\files\share 2>nul
+net use \\files\share; sudo reboot; net use \\files\share /user:ann& reboot↵net use \\files\share↵reboot
+net use \\files\share %PW% /user:ann; net use \\files\share $plain; net use \\files\share # mounts it
+C:\mysql\bin\backup.exe -path a`)
+}
+
+// REDACT-7
+func TestWindowsCommandIsIncompleteIfHiddenTextMayRun(t *testing.T) {
+	value := weakPassword()
+	for _, line := range lines(`
+ConvertTo-SecureString "$(§)" -AsPlainText
+ConvertTo-SecureString 'it''s§' -AsPlainText
+ConvertTo-SecureString "a` + "`" + `"§" -AsPlainText
+"§" | ConvertTo-SecureString -AsPlainText
+pwsh -c "[Environment]::SetEnvironmentVariable(\"TOKEN\", \"$(§)\")"
+dotnet user-secrets set "Db:Password" "a\"§"
+net use \\files\share a^&§
+net use \\files\share 'a&§'
+$password = §
+cd a; $env:TOKEN=§`) {
+		got := ask(strings.ReplaceAll(line, "§", value), "", aep.LevelRedacted)
+		if !got.Incomplete || strings.Contains(got.Command, value) {
+			t.Errorf("%q is asked as %v", line, got)
+		}
+	}
+}
