@@ -2,13 +2,17 @@ package main
 
 import (
 	"bufio"
+	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
@@ -105,6 +109,31 @@ func TestFollowersEndWithTheirReader(t *testing.T) {
 			head(t, args...)
 			if after, err := os.ReadFile(file); err != nil || string(after) == string(before) {
 				t.Errorf("the cursor has not passed the written event: %q, %v", after, err)
+			}
+		})
+		t.Run(name+" advances only if its reader has begun", func(t *testing.T) {
+			if runtime.GOOS != "linux" {
+				t.Skip("only Linux tells what a pipe holds")
+			}
+			t.Parallel()
+			file := filepath.Join(t.TempDir(), "cursor")
+			// leave waits for the event, reads some of it, and returns what the command saves.
+			leave := func(readBytes int64) string {
+				cmd, _ := cmdtest.Command(t, env, append(args, file)...)
+				out, err := cmd.StdoutPipe()
+				fixture.NoError(t, err)
+				fixture.NoError(t, cmd.Start())
+				poll.Until(t, "the event is printed", func() bool { return platform.UnreadBytes(out.(*os.File)) > 0 })
+				_, err = io.CopyN(io.Discard, out, readBytes)
+				fixture.NoError(t, err)
+				fixture.NoError(t, out.Close())
+				fixture.NoError(t, cmd.Wait())
+				saved, _ := os.ReadFile(file) // may not exist yet
+				return string(saved)
+			}
+			before := leave(0)
+			if leave(1) == before { // head, too, leaves most of a backlog in the pipe
+				t.Errorf("the cursor stays at %q", before)
 			}
 		})
 	}

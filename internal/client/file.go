@@ -137,12 +137,20 @@ func SyncDir(dir string) error {
 // ErrCursorFile marks a cursor file that cannot be used or written.
 var ErrCursorFile = errors.New("cursor file")
 
+// SaveHold reports whether a cursor must stay unsaved although its output is flushed.
+// isLast marks the save at the end of a run.
+type SaveHold func(isLast bool) bool
+
+// Holds calls h. A nil SaveHold holds nothing back.
+func (h SaveHold) Holds(isLast bool) bool { return h != nil && h(isLast) }
+
 // CursorFile keeps a cursor from one run to the next. One goroutine uses it.
 type CursorFile struct {
 	Path string // "" keeps nothing
 	// Flushed is the cursor to save: that of the last event whose output was
 	// flushed, "" for none.
 	Flushed string
+	Hold    SaveHold
 
 	saved string
 	tried time.Time
@@ -167,10 +175,15 @@ func (c *CursorFile) Load(use func(cursor string) error) error {
 // Due reports whether SaveEvery has passed since the last Save.
 func (c *CursorFile) Due() bool { return c.Path != "" && time.Since(c.tried) >= SaveEvery }
 
-// Save writes Flushed, unless the file has it.
-func (c *CursorFile) Save() error {
+// Save writes Flushed, unless the file has it or Hold objects.
+func (c *CursorFile) Save() error { return c.save(false) }
+
+// SaveLast is Save at the end of a run.
+func (c *CursorFile) SaveLast() error { return c.save(true) }
+
+func (c *CursorFile) save(isLast bool) error {
 	c.tried = time.Now()
-	if c.Path == "" || c.Flushed == "" || c.Flushed == c.saved {
+	if c.Path == "" || c.Flushed == "" || c.Flushed == c.saved || c.Hold.Holds(isLast) {
 		return nil
 	}
 	if err := WriteFile(c.Path, []byte(c.Flushed+"\n")); err != nil {

@@ -96,6 +96,8 @@ of output. A state file of an older release is converted: tail reads the
 relay's log, and prints all that the file does not mark as seen. If it follows
 only live events, it leaves out what precedes the file's earliest position.
 
+` + cmdline.PipeHelp + `
+
 Exit codes: 0 stopped by a signal or a closed pipe, or --no-follow finished;
 1 refused or failed; 78 invalid command line. An unreachable relay is retried
 indefinitely, or tried five times in a row with --no-follow.
@@ -157,6 +159,7 @@ func (a *app) runTail(ctx context.Context, cmd *cli.Command, o follow.Options) e
 		defer cancel()
 	}
 	out := a.tailSink(cmd)
+	o.HoldSave = out.HoldSave
 	out.ExplainSilence(o.Relay, "--since all", !o.Once && !cmd.IsSet(flagTailSince) && o.State == "")
 	err := follow.Follow(ctx, o, out)
 	out.EndSilence()

@@ -22,7 +22,8 @@ type Options struct {
 	// CursorFile keeps the cursor between runs; "" for none. A saved cursor
 	// overrides Cursor.
 	CursorFile string
-	Count      int64 // stop after this many events; 0 for no limit
+	HoldSave   client.SaveHold // may be nil
+	Count      int64           // stop after this many events; 0 for no limit
 }
 
 // follower is one run of Follow. One goroutine uses it.
@@ -50,12 +51,14 @@ type follower struct {
 // reached or the relay refuses. After any other failure it reconnects. The
 // error is nil in the first two cases, else a *client.Refusal, ErrReplaced,
 // client.ErrCursorFile or the sink's error. On return the cursor file covers
-// everything flushed.
+// everything flushed,
+// unless HoldSave objects.
 func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	o.Peer = o.withDefaults()
 	f := &follower{o: o, sink: sink, cursor: o.Cursor}
 	f.link = client.NewReconnector(o.pause, func(k Kind, reason string) { sink.Notice(Notice{Kind: k, Text: reason}) })
 	f.file.Path = o.CursorFile
+	f.file.Hold = o.HoldSave
 	err := f.file.Load(func(cursor string) error {
 		f.cursor = cursor
 		return CheckCursor(cursor)
@@ -64,7 +67,7 @@ func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 		return f.stats, err
 	}
 	err = f.link.Run(ctx, f.runConnection, final)
-	if saveErr := f.file.Save(); saveErr != nil {
+	if saveErr := f.file.SaveLast(); saveErr != nil {
 		err = errors.Join(err, saveErr)
 	}
 	return f.stats, err

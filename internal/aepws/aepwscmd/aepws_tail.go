@@ -69,6 +69,8 @@ The cursor file holds one cursor. It is replaced atomically after the output
 is written, at most once a second and on exit. If it exists, it overrides
 --cursor. If tail is killed, the next run repeats the last second of output.
 
+` + cmdline.PipeHelp + `
+
 The token comes from --token-file, AEPWS_TOKEN, AEP_TOKEN or AEP_TOKEN_FILE,
 in that order of precedence.
 
@@ -119,6 +121,7 @@ func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.
 	ctx, cancel := a.UntilReaderGone(ctx)
 	defer cancel()
 	out := a.aepwsSink(cmd)
+	o.HoldSave = out.HoldSave
 	out.ExplainSilence(o.Peer.Relay, "--cursor start:0", o.Cursor == "" && o.CursorFile == "")
 	stats, err := aepwsclient.Follow(ctx, o, out)
 	out.EndSilence()

@@ -6,15 +6,22 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 // KeptLineBytes is the largest line buffer that is reused for the next line.
 const KeptLineBytes = 1 << 20
+
+// PipeHelp is for the help of the commands that print events and save a cursor.
+const PipeHelp = `A pipe confirms nothing: if its reader fails, the next run may skip output that
+the reader never handled. To lose nothing, append to a file. For the events of
+"sluice tail", you can also use "sluice forward", which waits for its receiver.`
 
 // QuietAfter is how long a tail stays silent before it says what it is waiting
 // for. Only tests change it.
@@ -30,6 +37,7 @@ type TailOutput[E any, N fmt.Stringer] struct {
 	Look       render.Options
 	onTerminal bool
 	out        *bufio.Writer
+	outBytes   int64 // all that out has accepted
 	line       []byte
 	quiet      *time.Timer   // prints the hint of ExplainSilence; nil after EndSilence
 	hinted     chan struct{} // closed once the hint is printed
@@ -75,7 +83,8 @@ func (o *TailOutput[E, N]) EndSilence() {
 func (o *TailOutput[E, N]) Event(event E) error {
 	o.EndSilence()
 	o.line = o.Format(o.line[:0], event)
-	_, err := o.out.Write(o.line)
+	n, err := o.out.Write(o.line)
+	o.outBytes += int64(n)
 	if cap(o.line) > KeptLineBytes {
 		o.line = nil
 	}
@@ -95,6 +104,21 @@ func (o *TailOutput[E, N]) Flush() error {
 		o.Look.Width = Look(o.env.Stdout, true).Width
 	}
 	return o.out.Flush()
+}
+
+// HoldSave is a client.SaveHold. It holds the cursor back while a pipe still has all of
+// the output, because its reader may fail to start. At the exit, a reader that is still
+// there is trusted to read it (R2436).
+//
+// Unread bytes alone are no reason: "head -1" leaves most of a backlog in the pipe, and
+// would get the same line in every run.
+func (o *TailOutput[E, N]) HoldSave(isLast bool) bool {
+	pipe, ok := o.env.Stdout.(*os.File)
+	written := o.outBytes - int64(o.out.Buffered())
+	if !ok || written == 0 || (isLast && !platform.ReaderGone(pipe)) {
+		return false
+	}
+	return int64(platform.UnreadBytes(pipe)) >= written
 }
 
 // TailAction returns the action of a tail command: it reads the options, then

@@ -22,7 +22,8 @@ type Options struct {
 	// CursorFile keeps the cursor between runs; "" for none. A saved cursor
 	// overrides Cursor.
 	CursorFile string
-	Exclude    []string // kinds of frames to leave out (F4)
+	HoldSave   client.SaveHold // may be nil
+	Exclude    []string        // kinds of frames to leave out (F4)
 	// Count stops Follow after this many numbered frames; 0 for no limit.
 	Count int64
 	// MaxFrameBytes is the longest frame that is read; 0 is
@@ -56,7 +57,8 @@ type follower struct {
 // Follow delivers a stream's frames to sink until ctx ends, Count is reached or
 // the relay refuses. After any other failure it reconnects. The error is nil in
 // the first two cases, else a *client.Refusal, client.ErrCursorFile or the
-// sink's error. On return the cursor file covers everything flushed.
+// sink's error. On return the cursor file covers everything flushed,
+// unless HoldSave objects.
 func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	o.MaxFrameBytes = cmp.Or(o.MaxFrameBytes, firehose.MaxFrameBytes)
 	if o.pause == nil {
@@ -67,6 +69,7 @@ func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	f.link = client.NewReconnector(o.pause, func(k Kind, reason string) { sink.Notice(Notice{Kind: k, Text: reason}) })
 	f.scanner.MaxFrameBytes = o.MaxFrameBytes
 	f.file.Path = o.CursorFile
+	f.file.Hold = o.HoldSave
 	err := f.file.Load(func(cursor string) (err error) {
 		f.cursor, err = ParseCursor(cursor)
 		f.hasCursor = true
@@ -79,7 +82,7 @@ func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	if !client.SinkFailed(err) {
 		err = errors.Join(err, f.flush())
 	}
-	if saveErr := f.file.Save(); saveErr != nil {
+	if saveErr := f.file.SaveLast(); saveErr != nil {
 		err = errors.Join(err, saveErr)
 	}
 	return f.stats, err

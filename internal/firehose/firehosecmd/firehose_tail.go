@@ -62,6 +62,8 @@ overrides --cursor. If tail is killed, the next run repeats the last second
 of output. With --exclude, the cursor can fall so far behind that the relay
 reports it as outdated.
 
+` + cmdline.PipeHelp + `
+
 Exit codes: 0 stopped by a signal, by --count or by a closed pipe; 1 refused
 or failed, for example because the cursor is ahead of the stream
 (FutureCursor); 78 invalid command line. An unreachable, busy (503) or full
@@ -96,6 +98,7 @@ func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command, o firehosec
 	ctx, cancel := a.UntilReaderGone(ctx)
 	defer cancel()
 	out := a.frameSink(cmd)
+	o.HoldSave = out.HoldSave
 	out.ExplainSilence(o.Relay, "--cursor 0", !o.HasCursor && o.CursorFile == "")
 	stats, err := firehoseclient.Follow(ctx, o, out)
 	out.EndSilence()

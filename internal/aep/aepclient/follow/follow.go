@@ -108,14 +108,14 @@ func (f *follower) begin() error {
 			f.positions.advance(key{p.Session, anySource}, point{p.Epoch, p.Seq})
 		}
 	}
-	return f.save() // fail early if the file cannot be written
+	return f.save(false) // fail early if the file cannot be written
 }
 
 // end flushes the sink and saves the state.
 func (f *follower) end() error {
 	err := f.flush()
 	if err == nil {
-		err = f.save()
+		err = f.save(true)
 	}
 	if wrapped, ok := errors.AsType[client.SinkError](err); ok {
 		return wrapped.Err
@@ -200,7 +200,7 @@ func (f *follower) saveSoon() error {
 	if !f.dirty {
 		return nil
 	}
-	err := f.save()
+	err := f.save(false)
 	if errors.Is(err, ErrState) {
 		f.notice(Notice{Kind: Unsaved, Text: client.Clean(err.Error())})
 		return nil

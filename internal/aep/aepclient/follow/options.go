@@ -59,6 +59,8 @@ type Options struct {
 	// State names a file that keeps the cursor between runs; "" for none. A cursor
 	// in it takes the place of the start.
 	State string
+	// HoldSave, if set, is asked before each write of State.
+	HoldSave client.SaveHold
 	// SaveEach writes State after every event, for a slow sink whose output
 	// should not be repeated.
 	SaveEach bool

@@ -136,12 +136,15 @@ func (f *follower) load(s *state) {
 }
 
 // save flushes the sink and then writes the state file (FOLLOW-1).
-func (f *follower) save() error {
+func (f *follower) save(isLast bool) error {
 	if f.o.State == "" {
 		return nil
 	}
 	if err := f.flush(); err != nil {
 		return err
+	}
+	if f.o.HoldSave.Holds(isLast) {
+		return nil
 	}
 	s := state{Format: stateFormat, Boot: f.boot, Cursor: f.cursor, Recent: f.memory.appendRecent(nil)}
 	if !f.o.NotBefore.IsZero() {
