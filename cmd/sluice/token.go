@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 const envSigningKey = "SLUICE_SIGNING_KEY"
@@ -116,7 +117,12 @@ func writeKeyFile(path string, text []byte, mode os.FileMode) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(text)
+	if mode&0o077 == 0 {
+		err = platform.MakePrivate(path) // Windows ignores the mode
+	}
+	if err == nil {
+		_, err = f.Write(text)
+	}
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(path))
 	}
