@@ -16,9 +16,9 @@
 // waits for the one that imports it. A node has only its own version's files, so
 // assets/load.js reloads a page whose requests have reached another.
 //
-// The oldest browsers in docs/board.md follow from the newest features in use: subgrid
-// (Chrome), :has (Firefox) and the unit lh (Safari). Styles of scroll bars and of
-// selection, which older ones ignore, do not count.
+// The pages use only what the oldest browsers in docs/board.md have. The newest such
+// features are :has (Firefox) and the unit lh (Safari). Styles of scroll bars, which
+// older ones ignore, do not count.
 //
 // Client text reaches a document only as text nodes. [Policy] enforces this with
 // Trusted Types, and allows nothing inline or foreign.

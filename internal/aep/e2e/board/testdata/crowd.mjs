@@ -106,13 +106,10 @@ export async function rowsNameTheirPerson() {
 		await checkAccessible(page);
 	}
 
-	// The title's column is no wider than the longest title.
-	const spare = await row(page, "s0").locator(".name").evaluate((name) => {
-		const text = document.createRange();
-		text.selectNodeContents(name);
-		return name.clientWidth - text.getBoundingClientRect().width;
-	});
-	assert(spare < 2, `the title has ${spare} px to spare`);
+	// The rows' columns line up without subgrids, which WebKit lays out slowly.
+	const columns = await page.locator("#groups li a").evaluateAll((rows) => rows.map((link) => getComputedStyle(link).gridTemplateColumns));
+	assert.equal(new Set(columns).size, 1);
+	assert.doesNotMatch(columns[0], /subgrid/);
 
 	agent.start("over").emit("session.ended");
 	await awaitText(row(page, "over"), "Ended");
