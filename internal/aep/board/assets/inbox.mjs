@@ -9,7 +9,7 @@ import { outcomeOf } from "./outcome.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { awaitedHere, awaitsOthers, deadlineOf, questions, unlisted } from "./questions.mjs";
 import { askingRows, awaited, rows } from "./rows.mjs";
-import { isAtRest, isHeld, isInReach, isOnScreen } from "./steady.mjs";
+import { bringIntoView, isAtRest, isHeld, isInReach, isOnScreen } from "./steady.mjs";
 import { placeKey } from "./wire.mjs";
 import { count, joined, number } from "./words.mjs";
 
@@ -122,8 +122,7 @@ export function showInbox(only) {
 		showCard(card, question, !only);
 		card.classList.toggle("linked", question === linked);
 	});
-	if (next && next.getBoundingClientRect().top < find("#top").offsetHeight) next.scrollIntoView();
-	else next?.scrollIntoView({ block: "nearest" });
+	if (next) bringIntoView(next);
 
 	const sessions = key ? [rows.get(key)] : askingRows();
 	const open = sessions.reduce((sum, row) => sum + (row?.open_questions ?? 0), 0);
