@@ -187,6 +187,21 @@ test-arm: emulator arm ## run the tests of codec and engine, and the main job, f
 	$(ARM) $(GO) test -exec '$(EMULATOR)' -timeout $(TIMEOUT) ./codec/... ./engine/...
 	SLUICE_ARM='$(CURDIR)/bin/arm64/sluice' $(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/test/arm
 
+# Debian keeps wine64 and wineserver64 outside PATH.
+WINE_DIR ?= /usr/lib/wine
+
+.PHONY: test-wine
+test-wine: ## run a short tour of sluice.exe under Wine (needs wine64, binutils-mingw-w64-x86-64)
+	GOOS=windows GOARCH=amd64 $(GO) build $(UNOPTIMIZED_ALL) -ldflags=-s -o bin/windows/sluice.exe ./cmd/sluice
+	SLUICE_WINE='$(WINE_DIR)' SLUICE_EXE='$(CURDIR)/bin/windows/sluice.exe' $(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/test/wine
+
+WEBKIT_DRIVER ?= WebKitWebDriver
+
+.PHONY: test-webkit
+test-webkit: ## run a short tour of the board and the JavaScript client in WebKit (needs Node, npm, webkit2gtk-driver, xvfb)
+	SLUICE_WEBKIT_DRIVER='$(WEBKIT_DRIVER)' SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
+		$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestWebKit$$' ./internal/aep/e2e/board
+
 # The packages whose tests take longest or wait most. "go test" starts packages in
 # the order given, and one of these at the end would leave the cores idle.
 LONGEST := internal/aep/e2e/contract cmd/sluice internal/sync/device \
@@ -202,9 +217,9 @@ except = $(if $(filter file,$(origin PKG)),$(call longest-first,$(filter-out $(a
 PACKAGES = $(patsubst github.com/sluice-relay/sluice/%,./%,$(shell $(GO) list -find ./...))
 
 # Every test of these skips outside "make test-clients", "test-agents", "test-install",
-# "test-deploy", "test-arm" or "conformance".
+# "test-deploy", "test-arm", "test-wine", "test-webkit" or "conformance".
 NEED_TOOLS := %/e2e/interop %/e2e/agents %/e2e/board %/e2e/otel %/e2e/conformance \
-	internal/test/install internal/test/containers internal/test/arm
+	internal/test/install internal/test/containers internal/test/arm internal/test/wine
 
 # The benchmark suite is not part of the relay, and is slow to compile.
 BENCH_SUITE := bench/% cmd/sluicebench

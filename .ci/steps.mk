@@ -83,6 +83,8 @@ ci-slow-platforms:
 	$(MAKE) cross
 	$(MAKE) test-portable
 	$(MAKE) test-arm
+	$(MAKE) test-wine
+	$(MAKE) test-webkit
 
 ci-slow-fuzz:
 	$(MAKE) fuzz

@@ -7,6 +7,7 @@
 // a request to another origin, or a second WebSocket in a tab.
 //
 // One test uses Firefox, whose push service can be replaced, in a network namespace.
+// "make test-webkit" runs a short tour of the board and the client in WebKitGTK.
 //
 // internal/adapter/e2e/agents answers the real Claude Code from the board.
 //

@@ -2,8 +2,8 @@
 // has finished, or what went wrong.
 import assert from "node:assert/strict";
 import { addScreen, writePictures } from "./picture.mjs";
-import { tell, until } from "./setup.mjs";
-import { awaitText, awaitTitle, button, checkAccessible, describeTabs, newProfile, problems, scrollBackTo } from "./tab.mjs";
+import { problems, tell, until } from "./setup.mjs";
+import { awaitText, awaitTitle, button, checkAccessible, describeTabs, newProfile, scrollBackTo } from "./tab.mjs";
 
 /** @import {Locator} from "./tab.mjs" */
 

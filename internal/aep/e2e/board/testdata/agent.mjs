@@ -2,8 +2,7 @@
 // look at the page between the steps of a command.
 import { once } from "node:events";
 import WebSocket from "ws";
-import { relay, until } from "./setup.mjs";
-import { problems } from "./tab.mjs";
+import { problems, relay, until } from "./setup.mjs";
 
 /** @typedef {{id: string, type: string, session: string, subject?: string, run?: string, capture?: string, data?: any}} Command */
 

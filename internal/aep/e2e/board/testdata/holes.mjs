@@ -1,8 +1,8 @@
 // Scenarios for reads that fail for a while.
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
-import { tell, until } from "./setup.mjs";
-import { awaitConnection, awaitText, button, card, checkAccessible, newProfile, openTab, problems, scrollBackTo } from "./tab.mjs";
+import { problems, tell, until } from "./setup.mjs";
+import { awaitConnection, awaitText, button, card, checkAccessible, newProfile, openTab, scrollBackTo } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
 

@@ -2,11 +2,14 @@
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 
-/** @type {Record<"scenario" | "devtools" | "relay" | "foreign" | "pushService", string>} */
-export const { scenario, devtools, relay, foreign, pushService } = JSON.parse(process.argv[2] ?? "");
+/** @type {Record<"scenario" | "devtools" | "webDriver" | "relay" | "foreign" | "pushService", string>} */
+export const { scenario, devtools, webDriver, relay, foreign, pushService } = JSON.parse(process.argv[2] ?? "");
 
 /** In milliseconds. It runs out only when a test fails. */
 export const patience = 45_000;
+
+/** @type {string[]} What must never happen, in any scenario. */
+export const problems = [];
 
 /** @param {string} line for board_test.go */
 export const tell = (line) => console.log(JSON.stringify(line));

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
-import { devtools, patience, relay, until } from "./setup.mjs";
+import { devtools, patience, problems, relay, until } from "./setup.mjs";
 
 /** @typedef {import("playwright-core").Page} Page */
 /** @typedef {import("playwright-core").Locator} Locator */
@@ -11,9 +11,6 @@ const browser = await chromium.connectOverCDP(devtools);
 
 /** @type {import("playwright-core").BrowserContext[]} */
 const profiles = [];
-
-/** @type {string[]} What must never happen, in any scenario. */
-export const problems = [];
 
 /** Returns a phone's browser without stored data. stopClock needs hasOwnClock. */
 export async function newProfile({ hasOwnClock = false, isMobile = false, deviceScaleFactor = 1, width = 400, timezoneId = "UTC" } = {}) {

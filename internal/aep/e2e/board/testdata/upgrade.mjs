@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { relay, until } from "./setup.mjs";
-import { awaitText, newProfile, problems } from "./tab.mjs";
+import { problems, relay, until } from "./setup.mjs";
+import { awaitText, newProfile } from "./tab.mjs";
 
 /** @typedef {"old" | "new" | "unhashed"} Version "unhashed" has neither hashes nor a loader, as 1.3.0 */
 
