@@ -138,3 +138,41 @@ func TestFollowersEndWithTheirReader(t *testing.T) {
 		})
 	}
 }
+
+// Without a cursor, the next run would start live, and also skip all that came in between.
+//
+// Covers R2436.
+func TestAFirstLiveRunSavesACursorAlthoughNothingWasRead(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells what a pipe holds")
+	}
+	relay := cmdtest.Serve(t, "SLUICE_SURFACES=aep,aepws,firehose", "SLUICE_DATA="+t.TempDir(),
+		"FIREHOSE_PUBLISH_TOKEN=publisher-token", "FIREHOSE_SEQ_FLOOR=1")
+	env := []string{"SLUICE_URL=http://" + relay.Addr, "AEPWS_TOKEN=", "FIREHOSE_PUBLISH_TOKEN=publisher-token"}
+	frame, err := (&firehose.Identity{DID: "did:web:a.example", Time: "2024-07-09T10:00:00Z"}).Append(nil, 1)
+	fixture.NoError(t, err)
+
+	for _, c := range []struct{ tail, publish, event, saved string }{
+		{"tail --state", "emit -", exampleEvent, `"cursor"`},
+		{"aepws tail --cursor-file", "aepws emit -", `{"type":"a.b","payload":{}}`, ":"},
+		{"firehose tail --cursor-file", "firehose publish -", string(frame), "\n"},
+	} {
+		file := filepath.Join(t.TempDir(), "cursor")
+		tail, _ := cmdtest.Command(t, env, append(strings.Fields(c.tail), file)...)
+		out, err := tail.StdoutPipe()
+		fixture.NoError(t, err)
+		fixture.NoError(t, tail.Start())
+		poll.Until(t, "an event is printed", func() bool {
+			publish, _ := cmdtest.Command(t, env, strings.Fields(c.publish)...)
+			publish.Stdin = strings.NewReader(c.event)
+			fixture.NoError(t, publish.Run())
+			return platform.UnreadBytes(out.(*os.File)) > 0
+		})
+		poll.Until(t, c.tail+" saves a cursor", func() bool {
+			saved, _ := os.ReadFile(file) // may not exist yet
+			return strings.Contains(string(saved), c.saved)
+		})
+		fixture.NoError(t, out.Close())
+		fixture.NoError(t, tail.Wait())
+	}
+}

@@ -139,6 +139,9 @@ var ErrCursorFile = errors.New("cursor file")
 
 // SaveHold reports whether a cursor must stay unsaved although its output is flushed.
 // isLast marks the save at the end of a run.
+//
+// Ask it only if the next run would repeat that output. One that has no cursor starts
+// live, and would also skip all that comes between the two runs.
 type SaveHold func(isLast bool) bool
 
 // Holds calls h. A nil SaveHold holds nothing back.
@@ -151,6 +154,8 @@ type CursorFile struct {
 	// flushed, "" for none.
 	Flushed string
 	Hold    SaveHold
+	// HasStart says that a run without the file starts at a fixed cursor, and not live.
+	HasStart bool
 
 	saved string
 	tried time.Time
@@ -183,7 +188,11 @@ func (c *CursorFile) SaveLast() error { return c.save(true) }
 
 func (c *CursorFile) save(isLast bool) error {
 	c.tried = time.Now()
-	if c.Path == "" || c.Flushed == "" || c.Flushed == c.saved || c.Hold.Holds(isLast) {
+	if c.Path == "" || c.Flushed == "" || c.Flushed == c.saved {
+		return nil
+	}
+	canRepeat := c.HasStart || c.saved != ""
+	if canRepeat && c.Hold.Holds(isLast) {
 		return nil
 	}
 	if err := WriteFile(c.Path, []byte(c.Flushed+"\n")); err != nil {

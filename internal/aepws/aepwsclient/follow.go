@@ -51,14 +51,14 @@ type follower struct {
 // reached or the relay refuses. After any other failure it reconnects. The
 // error is nil in the first two cases, else a *client.Refusal, ErrReplaced,
 // client.ErrCursorFile or the sink's error. On return the cursor file covers
-// everything flushed,
-// unless HoldSave objects.
+// everything flushed, unless HoldSave objects.
 func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	o.Peer = o.withDefaults()
 	f := &follower{o: o, sink: sink, cursor: o.Cursor}
 	f.link = client.NewReconnector(o.pause, func(k Kind, reason string) { sink.Notice(Notice{Kind: k, Text: reason}) })
 	f.file.Path = o.CursorFile
 	f.file.Hold = o.HoldSave
+	f.file.HasStart = o.Cursor != ""
 	err := f.file.Load(func(cursor string) error {
 		f.cursor = cursor
 		return CheckCursor(cursor)

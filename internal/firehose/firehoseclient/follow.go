@@ -70,6 +70,7 @@ func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	f.scanner.MaxFrameBytes = o.MaxFrameBytes
 	f.file.Path = o.CursorFile
 	f.file.Hold = o.HoldSave
+	f.file.HasStart = o.HasCursor
 	err := f.file.Load(func(cursor string) (err error) {
 		f.cursor, err = ParseCursor(cursor)
 		f.hasCursor = true

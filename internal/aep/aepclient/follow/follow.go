@@ -50,6 +50,8 @@ type follower struct {
 	unflushed     bool
 	dirty         bool // the state file is out of date
 	saidForgotten bool
+
+	hasSavedCursor bool // the state file has a cursor
 }
 
 // markingSink wraps the sink's errors in client.SinkError.

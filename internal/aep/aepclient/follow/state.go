@@ -143,7 +143,8 @@ func (f *follower) save(isLast bool) error {
 	if err := f.flush(); err != nil {
 		return err
 	}
-	if f.o.HoldSave.Holds(isLast) {
+	canRepeat := f.o.All || f.hasSavedCursor
+	if canRepeat && f.o.HoldSave.Holds(isLast) {
 		return nil
 	}
 	s := state{Format: stateFormat, Boot: f.boot, Cursor: f.cursor, Recent: f.memory.appendRecent(nil)}
@@ -160,5 +161,8 @@ func (f *follower) save(isLast bool) error {
 	}
 	err := s.write(f.o.State)
 	f.dirty = f.dirty && err != nil
+	if err == nil {
+		f.hasSavedCursor = s.Cursor != ""
+	}
 	return err
 }
