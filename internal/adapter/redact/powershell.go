@@ -12,36 +12,42 @@ const (
 	// a caret escapes. A parenthesis at the end belongs to the text around the word.
 	psWord = "[^-/$(){}#`" + `\\\s"';|&<>](?:\)*(?:\^\S|[^)\s"';|&<>]))*`
 
+	// psSpace separates two words. PowerShell, cmd.exe and sh each continue a line in their own way.
+	psSpace = "(?:[ \\t]|[`^\\\\]\\r?\\n)+"
+	// redirection starts like a word.
+	redirection = `\d>`
+
 	toSecureString = `(?i:ConvertTo-SecureString)`
-	secureSwitch   = `(?i: +-(?:AsPlainText|Force))`
+	secureSwitch   = psSpace + `(?i:-AsPlainText|-Force)`
+	secureFlags    = `(?:` + secureSwitch + `|` + psSpace + `(?i:-String))+(?:: *|` + psSpace + `)`
 
 	netUse      = wordStart + `net(?:\.exe)? +use`
-	netSwitches = `(?: +/\w+(?::(?:"[^"\n]*"|[^\s"';|&<>]+|'[^'\n]*'))?)*`
-	netDevice   = `(?: +(?:\w+:|\*))?`
-	netShare    = ` +(?:\\?"\\\\[^"\n]*"|'\\\\[^'\n]*'|\\\\[^\s"';|&<>()]+)`
-	// noNetPassword is a redirection, the request for a prompt or a variable of cmd.exe.
-	noNetPassword = `\d>|"?(?:\*|%\w+%)"?(?:[\s;|&)]|$)`
+	netSwitches = `(?:` + psSpace + `(?:"/\w+:[^"\n]*"|/\w+(?::(?:"[^"\n]*"|[^\s"';|&<>]+|'[^'\n]*'))?))*`
+	netDevice   = `(?:` + psSpace + `(?:\w+:|"\w+:"|\$\w+|\*))?`
+	netShare    = psSpace + `(?:\\?"\\\\[^"\n]*"|'\\\\[^'\n]*'|\\\\[^\s"';|&<>()]+)`
+	// noNetPassword is a redirection, a last switch, the request for a prompt or a variable of cmd.exe.
+	noNetPassword = redirection + `|"?/\w+:|"?(?:\*|%\w+%)"?(?:[\s;|&)]|$)`
 
-	dotnetOptions = `(?: +(?:-p|--project|-c|--configuration|--id) +(?:` + quoted + `|[^\s"';|&<>]+))*`
+	dotnetOptions = `(?:` + psSpace + `(?:-p|--project|-c|--configuration|--id) +(?:` + quoted + `|[^\s"';|&<>]+))*`
 )
 
 // windowsRules find passwords by their place in commands of PowerShell and cmd.exe.
 var windowsRules = []rule{
-	newRule(secret, "-securestring", toSecureString+` +(`+psQuoted+`)`).only(isLiteral),
+	newRule(secret, "-securestring", toSecureString+`(?:`+psSpace+`| *\()(`+psQuoted+`)`).only(isLiteral),
 	// Without quotes, only a flag tells a password from prose.
-	newRule(secret, "-securestring", toSecureString+` +(`+psWord+`)`+secureSwitch).only(isLiteral),
-	newRule(secret, "-securestring", toSecureString+`(?:`+secureSwitch+`|(?i: +-String))+[ :]+(`+psQuoted+`|`+psWord+`)`).only(isLiteral),
-	newRule(secret, "-securestring", `(?:^|[;(\n]|\$\w+ *=) *(`+psQuoted+`) *\| *`+toSecureString).only(isLiteral),
+	newRule(secret, "-securestring", toSecureString+psSpace+`(`+psWord+`)`+secureSwitch).only(isLiteral),
+	newRule(secret, "-securestring", toSecureString+secureFlags+`(?:`+redirection+`|(`+psQuoted+`|`+psWord+`))`).only(isLiteral),
+	newRule(secret, "-securestring", `(?:^|[;(\n]|\$[\w:]+ *=)[ \t]*(`+psQuoted+`) *\| *`+toSecureString).only(isLiteral),
 	newRule(secret, `\\`, `(?i)`+netUse+netSwitches+netDevice+netSwitches+netShare+netSwitches+
-		` +(?:`+noNetPassword+`|(`+psQuoted+`|`+psWord+`))`).only(isLiteral),
+		psSpace+`(?:`+noNetPassword+`|(`+psQuoted+`|`+psWord+`))`).only(isLiteral),
 }
 
 // dotnetSettings have a setting's name in group 1, and its value in group 2. They are
 // listed by a text that every match contains.
 var dotnetSettings = map[string]func() *regexp.Regexp{
 	"setenvironmentvariable": lazy(`(?i)SetEnvironmentVariable\(\s*\\?["']([\w.:-]+)\\?["']\s*,\s*(` + psQuoted + `)`),
-	"user-secrets": lazy(`user-secrets` + dotnetOptions + ` +set` + dotnetOptions + ` +[\\"']*(\w[\w.:-]*)[\\"']*` + dotnetOptions +
-		` +((?:` + quoted + `)+|` + psQuoted + `|` + psWord + `)`),
+	"user-secrets": lazy(`user-secrets` + dotnetOptions + psSpace + `set` + dotnetOptions + psSpace + `[\\"']*(\w[\w.:-]*)[\\"']*` +
+		dotnetOptions + psSpace + `((?:` + quoted + `)+|` + psQuoted + `|` + psWord + `)`),
 }
 
 // findWindowsSecrets appends the secrets in commands of PowerShell, cmd.exe and .NET.
@@ -66,4 +72,4 @@ func findWindowsSecrets(found []match, s, lower string) []match {
 }
 
 // psAssignment ends the text before a value that PowerShell runs, unless it is in quotes.
-var psAssignment = lazy(`(?:^|[;({"'\n])[ \t]*\$[\w:]+[ \t]*=[ \t]*$`)
+var psAssignment = lazy(`\$[\w:.]+[ \t]*\+?=[ \t]*$`)

@@ -20,12 +20,16 @@ $p = '§' | ConvertTo-SecureString -AsPlainText -Force
 dotnet user-secrets set "Db:Password" "§" --project Shop
 dotnet user-secrets -p Shop set --id 7 'Mail:ApiKey' §;reboot
 dotnet user-secrets set "ConnectionStrings:Shop" "Server=db;Password=§;Database=shop"
+net use "Z:" \\a\b "/user:corp\ann" §; net use $drive \\a\b §
+$script:p = '§' | ConvertTo-SecureString
+ConvertTo-SecureString `+"`"+`↵  -String "§"
+dotnet user-secrets set "Db:Password" \↵  "§"
 net use Z: \\files\share § /user:corp\ann /persistent:yes
 NET.EXE USE * "\\files\my share" /USER:"corp\ann b" "§"&dir
 (net use /user:ann \\files\c$ §) && net use \\files\d$ §>nul
 {"command":"cd a\nnet use \\\\files\\share § /user:ann"}
 & "C:\Program Files\MySQL\bin\mysql.exe" -uroot -p§
-.\redis-cli -a §; C:\Tools\7z.exe x -p§ a.7z; C:\Tools\SQLCMD.EXE -P §
+.\redis-cli.exe -a §; C:\Tools\7z.exe x -p§ a.7z; C:\Tools\SQLCMD.EXE -P §
 {"command":"C:\\bin\\mysql.exe -p§"}`)
 }
 
@@ -42,6 +46,8 @@ dotnet user-secrets set "Db:Password"; sudo reboot; dotnet user-secrets set "Db:
 net use Z: /delete; net use Z: \\files\share * /user:ann; net use \\files\share 2>nul
 net use \\files\share; sudo reboot; net use \\files\share /user:ann& reboot↵net use \\files\share↵reboot
 net use \\files\share %PW% /user:ann; net use \\files\share $plain; net use \\files\share # mounts it
+net use \\a\b "/user:ann"; cat a | ConvertTo-SecureString -AsPlainText -Force 2>$null
+powershell -wd C:\snmp -c Restart-Computer; .\mysql-reset.ps1 -purge; ssh -i C:\keys\mongo.pem -p 2222 host
 C:\mysql\bin\backup.exe -path a`)
 }
 
@@ -58,8 +64,14 @@ dotnet user-secrets set "Db:Password" "a\"§"
 net use \\files\share a^&§
 net use \\files\share 'a&§'
 $password = §
+ConvertTo-SecureString ("§") -AsPlainText
+[string]$token = §
+$a = $o.token = §
+TOKEN=$ENV:§
+net use \\a\b ^↵§
+ConvertTo-SecureString -String ` + "`" + `↵§
 cd a; $env:TOKEN=§`) {
-		got := ask(strings.ReplaceAll(line, "§", value), "", aep.LevelRedacted)
+		got := ask(strings.NewReplacer("§", value, "↵", "\n").Replace(line), "", aep.LevelRedacted)
 		if !got.Incomplete || strings.Contains(got.Command, value) {
 			t.Errorf("%q is asked as %v", line, got)
 		}

@@ -7,7 +7,7 @@ import (
 
 const (
 	// variable leaves out $name in lower case, which may be a password.
-	variable = `(?:\$[A-Z_][A-Z0-9_]*|\$(?i:env):\w+|\$[1-9]|\$\{\w+(?::?-(?:\$[A-Z_]+)?|:?\?[\w ]*)?\}|\$\{\{ *[\w.]+ *\}\})`
+	variable = `(?:\$[A-Z_][A-Z0-9_]*|\$[Ee]nv:[A-Z_][A-Z0-9_]*|\$[1-9]|\$\{\w+(?::?-(?:\$[A-Z_]+)?|:?\?[\w ]*)?\}|\$\{\{ *[\w.]+ *\}\})`
 	// wildcard is a regular expression without a letter or digit of its own.
 	wildcard = `(?:\.[*+]|\\s|\[\^.\])(?:\\[a-z]|[^\pL\pN])*`
 	// anyScheme may precede the value of an authorization header.

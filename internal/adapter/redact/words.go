@@ -23,10 +23,12 @@ func (w word) program() string {
 	return name
 }
 
-// asPathEnd returns the word with the byte before it, and reports whether that may be
-// the end of a Windows path. [words] takes the \m of bin\mysql for an escape.
+// asPathEnd returns the word with the byte before it, and reports whether that ends the
+// Windows path of a program. [words] takes the \m of bin\mysql.exe for an escape. Without
+// ".exe", the path may be a script or an argument, whose flags are no secrets.
 func (w word) asPathEnd(s string) (word, bool) {
-	if w.start < 2 || s[w.start-2] != '\\' || strings.HasPrefix(s[w.end():], `\`) {
+	followsBackslash := w.start >= 2 && s[w.start-2] == '\\'
+	if !followsBackslash || !strings.HasSuffix(strings.ToLower(w.text), ".exe") {
 		return w, false
 	}
 	return word{s[w.start-1 : w.end()], w.start - 1, w.first}, true
