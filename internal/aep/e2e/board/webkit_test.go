@@ -27,7 +27,7 @@ func TestWebKit(t *testing.T) {
 	}))
 	t.Cleanup(foreign.Close)
 
-	for _, scenario := range []string{"aPhoneAnswers", "aFieldStaysInPlace", "theClientRunsInAPage"} {
+	for _, scenario := range []string{"aPhoneAnswers", "aFieldStaysInPlace", "aFirstQuestionShowsWhole", "theClientRunsInAPage"} {
 		t.Run(scenario, func(t *testing.T) {
 			settings := []string{
 				testrelay.Access(t, grants), "SLUICE_SURFACES=aep", "SLUICE_HISTORY=64MiB",

@@ -43,7 +43,8 @@ async function aPhoneAnswers() {
 	await awaitElement("#entries", "Now announce it.");
 }
 
-async function aFieldStaysInPlace() {
+/** Opens a board whose inbox has only finished runs. */
+async function visitRuns() {
 	const agent = await connect();
 	for (let i = 0; i < 8; i++) agent.start(`done${i}`).emit("run.finished", { summary: "All tests pass." });
 	await agent.flush();
@@ -52,6 +53,20 @@ async function aFieldStaysInPlace() {
 		const runs = [...document.querySelectorAll(".ended-run")];
 		return runs.length > 4 && runs.every((run) => run.textContent.includes("All tests pass."));
 	}));
+	return agent;
+}
+
+async function aFirstQuestionShowsWhole() {
+	const agent = await visitRuns();
+	await resize(phone);
+	await evaluate(() => scrollTo(0, 10));
+	agent.start("asks").ask(permission("make release"));
+	await awaitElement(".question", "make release");
+	assert.equal(await evaluate(() => scrollY), 10);
+}
+
+async function aFieldStaysInPlace() {
+	const agent = await visitRuns();
 	const top = () => evaluate(() => document.activeElement?.closest("textarea")?.getBoundingClientRect().top ?? -1);
 
 	for (const width of [phone, laptop]) {
@@ -110,7 +125,7 @@ async function useClient(url, transport, texts) {
 }
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { aPhoneAnswers, aFieldStaysInPlace, theClientRunsInAPage };
+const scenarios = { aPhoneAnswers, aFieldStaysInPlace, aFirstQuestionShowsWhole, theClientRunsInAPage };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {
