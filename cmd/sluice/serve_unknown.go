@@ -16,8 +16,8 @@ var (
 	// relayVariable matches a NAME=value that may be meant for the relay, and captures the name and its prefix.
 	relayVariable = regexp.MustCompile(`(?s)^((SLUICE|AEP|AEPWS|SYNC|FIREHOSE)_[A-Z0-9_]*)=.`)
 	// developerVariable matches the names that this project's Makefile, scripts and tests use.
-	developerVariable = regexp.MustCompile(`^(AEP_LIVE_JS|SLUICE_((AGENTS|TEST)(_\w+)?|TEAM_(FIRST_)?DIST\w*|ARM|(ISOLATED_)?BIN|CASE|CLIENTS|EMULATOR|` +
-		`GITLEAKS|KILLS|LITESTREAM|LIVE_JS|MUTATION|NATS_SERVER|NFPM|NODE|OUTSIDE_MISSING|PEBBLE|PEERS|PICTURES|SLOW|SOAK|WSTEST))$`)
+	developerVariable = regexp.MustCompile(`^(AEP_LIVE_JS|SLUICE_((AGENTS|TEST)(_\w+)?|TEAM_(FIRST_)?DIST\w*|ARM|(ISOLATED_)?BIN|CASE|CLIENTS|EMULATOR|EXE|` +
+		`GITLEAKS|KILLS|LITESTREAM|LIVE_JS|MUTATION|NATS_SERVER|NFPM|NODE|OUTSIDE_MISSING|PEBBLE|PEERS|PICTURES|SLOW|SOAK|WEBKIT_DRIVER|WINE|WSTEST))$`)
 )
 
 // unknownVariables returns a warning for each variable that no command's help names,
