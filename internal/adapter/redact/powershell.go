@@ -12,8 +12,10 @@ const (
 	// a caret escapes. A parenthesis at the end belongs to the text around the word.
 	psWord = "[^-/$(){}#`" + `\\\s"';|&<>](?:\)*(?:\^\S|[^)\s"';|&<>]))*`
 
-	// psSpace separates two words. PowerShell, cmd.exe and sh each continue a line in their own way.
-	psSpace = "(?:[ \\t]|[`^\\\\]\\r?\\n)+"
+	// psSpace separates two words. PowerShell and cmd.exe each continue a line in their own way.
+	psSpace = "(?:[ \\t]|[`^]\\r?\\n)+"
+	// anySpace also follows a line that sh continues.
+	anySpace = `(?:` + psSpace + `| \\\n)+`
 	// redirection starts like a word.
 	redirection = `\d>`
 
@@ -22,32 +24,32 @@ const (
 	secureFlags    = `(?:` + secureSwitch + `|` + psSpace + `(?i:-String))+(?:: *|` + psSpace + `)`
 
 	netUse      = wordStart + `net(?:\.exe)? +use`
-	netSwitches = `(?:` + psSpace + `(?:"/\w+:[^"\n]*"|/\w+(?::(?:"[^"\n]*"|[^\s"';|&<>]+|'[^'\n]*'))?))*`
+	netSwitches = `(?:` + psSpace + `(?:"/\w+:[^"\n]*"|'/\w+:[^'\n]*'|/\w+(?::(?:"[^"\n]*"|[^\s"';|&<>]+|'[^'\n]*'))?))*`
 	netDevice   = `(?:` + psSpace + `(?:\w+:|"\w+:"|\$\w+|\*))?`
 	netShare    = psSpace + `(?:\\?"\\\\[^"\n]*"|'\\\\[^'\n]*'|\\\\[^\s"';|&<>()]+)`
 	// noNetPassword is a redirection, a last switch, the request for a prompt or a variable of cmd.exe.
-	noNetPassword = redirection + `|"?/\w+:|"?(?:\*|%\w+%)"?(?:[\s;|&)]|$)`
+	noNetPassword = redirection + `|["']?/\w+:|"?(?:\*|%\w+%)"?(?:[\s;|&)]|$)`
 
-	dotnetOptions = `(?:` + psSpace + `(?:-p|--project|-c|--configuration|--id) +(?:` + quoted + `|[^\s"';|&<>]+))*`
+	dotnetOptions = `(?:` + anySpace + `(?:-p|--project|-c|--configuration|--id) +(?:` + quoted + `|[^\s"';|&<>]+))*`
 )
 
 // windowsRules find passwords by their place in commands of PowerShell and cmd.exe.
 var windowsRules = []rule{
-	newRule(secret, "-securestring", toSecureString+`(?:`+psSpace+`| *\()(`+psQuoted+`)`).only(isLiteral),
+	newRule(secret, "-securestring", toSecureString+`(?:`+psSpace+`| *\()(`+psQuoted+`)`).only(isPSLiteral),
 	// Without quotes, only a flag tells a password from prose.
-	newRule(secret, "-securestring", toSecureString+psSpace+`(`+psWord+`)`+secureSwitch).only(isLiteral),
-	newRule(secret, "-securestring", toSecureString+secureFlags+`(?:`+redirection+`|(`+psQuoted+`|`+psWord+`))`).only(isLiteral),
-	newRule(secret, "-securestring", `(?:^|[;(\n]|\$[\w:]+ *=)[ \t]*(`+psQuoted+`) *\| *`+toSecureString).only(isLiteral),
+	newRule(secret, "-securestring", toSecureString+psSpace+`(`+psWord+`)`+secureSwitch).only(isPSLiteral),
+	newRule(secret, "-securestring", toSecureString+secureFlags+`(?:`+redirection+`|(`+psQuoted+`|`+psWord+`))`).only(isPSLiteral),
+	newRule(secret, "-securestring", `(?:^|[;(\n]|\$[\w:]+ *=)[ \t]*(`+psQuoted+`) *\| *`+toSecureString).only(isPSLiteral),
 	newRule(secret, `\\`, `(?i)`+netUse+netSwitches+netDevice+netSwitches+netShare+netSwitches+
-		psSpace+`(?:`+noNetPassword+`|(`+psQuoted+`|`+psWord+`))`).only(isLiteral),
+		psSpace+`(?:`+noNetPassword+`|(`+psQuoted+`|`+psWord+`))`).only(isPSLiteral),
 }
 
 // dotnetSettings have a setting's name in group 1, and its value in group 2. They are
 // listed by a text that every match contains.
 var dotnetSettings = map[string]func() *regexp.Regexp{
 	"setenvironmentvariable": lazy(`(?i)SetEnvironmentVariable\(\s*\\?["']([\w.:-]+)\\?["']\s*,\s*(` + psQuoted + `)`),
-	"user-secrets": lazy(`user-secrets` + dotnetOptions + psSpace + `set` + dotnetOptions + psSpace + `[\\"']*(\w[\w.:-]*)[\\"']*` +
-		dotnetOptions + psSpace + `((?:` + quoted + `)+|` + psQuoted + `|` + psWord + `)`),
+	"user-secrets": lazy(`user-secrets` + dotnetOptions + anySpace + `set` + dotnetOptions + anySpace + `[\\"']*(\w[\w.:-]*)[\\"']*` +
+		dotnetOptions + anySpace + `((?:` + quoted + `)+|` + psQuoted + `|` + psWord + `)`),
 }
 
 // findWindowsSecrets appends the secrets in commands of PowerShell, cmd.exe and .NET.
@@ -63,7 +65,7 @@ func findWindowsSecrets(found []match, s, lower string) []match {
 			level := secrecyOf(s[m[2]:m[3]])
 			value := s[m[4]:m[5]]
 			isSecret := level == always || (level == ifRandom && looksRandom(unquote(value)))
-			if isSecret && isLiteral(value) {
+			if isSecret && isPSLiteral(value) {
 				found = append(found, match{m[4], m[5], secret})
 			}
 		}
@@ -72,4 +74,9 @@ func findWindowsSecrets(found []match, s, lower string) []match {
 }
 
 // psAssignment ends the text before a value that PowerShell runs, unless it is in quotes.
-var psAssignment = lazy(`\$[\w:.]+[ \t]*\+?=[ \t]*$`)
+var psAssignment = lazy(`(?:^|[;({"'\n\]=&|])[ \t]*\$[\w:.]+[ \t]*\+?=[ \t]*$`)
+
+var psEnvironment = lazy(`^"\$(?i:env):\w+"$`)
+
+// isPSLiteral is isLiteral for PowerShell, whose variables ignore case.
+func isPSLiteral(value string) bool { return isLiteral(value) && !psEnvironment().MatchString(value) }

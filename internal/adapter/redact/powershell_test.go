@@ -21,6 +21,8 @@ dotnet user-secrets set "Db:Password" "§" --project Shop
 dotnet user-secrets -p Shop set --id 7 'Mail:ApiKey' §;reboot
 dotnet user-secrets set "ConnectionStrings:Shop" "Server=db;Password=§;Database=shop"
 net use "Z:" \\a\b "/user:corp\ann" §; net use $drive \\a\b §
+net use Z: \\a\b '/user:ann' §
+helm install --set $CHART.password=§
 $script:p = '§' | ConvertTo-SecureString
 ConvertTo-SecureString `+"`"+`↵  -String "§"
 dotnet user-secrets set "Db:Password" \↵  "§"
@@ -48,6 +50,8 @@ net use \\files\share; sudo reboot; net use \\files\share /user:ann& reboot↵ne
 net use \\files\share %PW% /user:ann; net use \\files\share $plain; net use \\files\share # mounts it
 net use \\a\b "/user:ann"; cat a | ConvertTo-SecureString -AsPlainText -Force 2>$null
 powershell -wd C:\snmp -c Restart-Computer; .\mysql-reset.ps1 -purge; ssh -i C:\keys\mongo.pem -p 2222 host
+net use Z: \\files\share\↵del /s Z:\old↵ConvertTo-SecureString -Force \↵Restart-Computer
+ConvertTo-SecureString "$env:Password" -AsPlainText
 C:\mysql\bin\backup.exe -path a`)
 }
 
