@@ -154,6 +154,7 @@ func TestAFirstLiveRunSavesACursorAlthoughNothingWasRead(t *testing.T) {
 
 	for _, c := range []struct{ tail, publish, event, saved string }{
 		{"tail --state", "emit -", exampleEvent, `"cursor"`},
+		{"tail --since 1h --state", "emit -", exampleEvent, `"cursor"`}, // an age moves on, too
 		{"aepws tail --cursor-file", "aepws emit -", `{"type":"a.b","payload":{}}`, ":"},
 		{"firehose tail --cursor-file", "firehose publish -", string(frame), "\n"},
 	} {

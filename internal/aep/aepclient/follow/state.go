@@ -143,7 +143,7 @@ func (f *follower) save(isLast bool) error {
 	if err := f.flush(); err != nil {
 		return err
 	}
-	canRepeat := f.o.All || f.hasSavedCursor
+	canRepeat := (f.o.All && f.o.Since == "") || f.hasSavedCursor
 	if canRepeat && f.o.HoldSave.Holds(isLast) {
 		return nil
 	}
