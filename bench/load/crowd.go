@@ -75,6 +75,7 @@ type Crowd struct {
 	base     int64         // when the script's first event is due
 	interval float64       // nanoseconds between events
 	next     int           // index of the next event to publish
+	late     int64         // deliveries that took Script.Bound or longer
 	segments [Groups]int64 // received before the script
 }
 
@@ -224,6 +225,9 @@ func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
 			s.due--
 			latency := at - int64(float64(i)*w.interval)
 			t.Latency[e.Category].record(latency)
+			if latency >= int64(w.script.Bound) {
+				w.late++
+			}
 			if w.script.Last != nil {
 				w.script.Last[i] = time.Duration(latency)
 			}

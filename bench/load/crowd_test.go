@@ -182,3 +182,31 @@ func TestHistogramSurvivesEncoding(t *testing.T) {
 		t.Error("a short encoding is accepted")
 	}
 }
+
+func TestCrowdGivesUpOnceTooManyDeliveriesAreLate(t *testing.T) {
+	f := func(bound time.Duration, share float64, want bool) {
+		t.Helper()
+		h := newHub(t)
+		h.publish = func(mark, _ int, _ []byte) { h.consumers[0].send(event(mark)) }
+		h.start.Do(func() { h.wg.Go(h.accept) })
+		members := []Member{{Request: upgrade("/ws"), To: 1, Categories: 1}, {Request: upgrade("/pub"), Publishes: true}}
+		w, err := NewCrowd(t.Context(), Options{Addr: h.addr()}, 1, members)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer w.Close()
+		s := crowdScript()
+		s.Events = make([]Cue, 4)
+		s.Rate = 1 / time.Hour.Seconds()
+		s.Start = s.Start.Add(-3 * time.Hour) // so the events are 3, 2, 1 and 0 hours late
+		s.Bound = bound
+		s.LateShare = share
+		got, err := w.Play(t.Context(), s)
+		if err != nil || (got.GaveUp > 0) != want {
+			t.Errorf("a share of %v beyond %v: %+v, %v", share, bound, got, err)
+		}
+	}
+	f(90*time.Minute, 0.25, true)
+	f(90*time.Minute, 0.5, false)
+	f(0, 0, false)
+}

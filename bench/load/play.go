@@ -45,6 +45,11 @@ type Script struct {
 	// Linger is how long after the last event the crowd reads in any case.
 	Linger time.Duration
 
+	// With a Bound, the crowd gives up once more than LateShare of all the deliveries that it
+	// expects have taken that long or longer. It can then play no other script.
+	Bound     time.Duration
+	LateShare float64
+
 	// Settle is how long after Start the count of Tally.Steady begins.
 	Settle time.Duration
 	// Gather lets a crowd that cannot keep up write several events of a source at once. It
@@ -74,6 +79,8 @@ type Tally struct {
 	Reads, Bytes         int64 // of consumers
 	Unread               int64 // deliveries that were only counted; they have no latency
 	Unanswered           int64 // pings
+
+	GaveUp time.Duration // after Script.Start, or 0 if it did not
 
 	// Steady are the deliveries that arrived from Script.Settle until the script's
 	// events were all due. A backlog that arrives later is not among them.
@@ -109,6 +116,7 @@ func (t *Tally) Merge(o *Tally) {
 	t.Expected += o.Expected
 	t.Deliveries += o.Deliveries
 	t.Steady += o.Steady
+	t.GaveUp = max(t.GaveUp, o.GaveUp)
 	t.Reads += o.Reads
 	t.Bytes += o.Bytes
 	t.Repeated += o.Repeated
@@ -136,9 +144,9 @@ func Mark(number int) uint32 { return uint32(number) * 0x9e3779b1 }
 func Unmark(mark int64) int { return int(uint32(mark) * 0x0e8b2f51) }
 
 // Play publishes this process's share of a script, and returns once its consumers
-// have all their events and its pings are answered, a connection is lost, or
-// Script.Drain is over. The error is ErrLoad, or that of the context or of
-// epoll.
+// have all their events and its pings are answered, a connection is lost,
+// Script.Drain is over, or it gives up. The error is ErrLoad, or that of the
+// context or of epoll.
 func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 	expected, err := w.expected(&s)
 	if err != nil {
@@ -151,6 +159,7 @@ func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 	w.script = &s
 	w.tally = t
 	w.next = 0
+	w.late = 0
 	w.base, w.interval = now()+int64(time.Until(s.Start)), 1e9/s.Rate
 	w.takeHellos()
 	end := w.base + int64(float64(len(s.Events))*w.interval)
@@ -164,6 +173,10 @@ func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 		}
 		if err := w.turn(); err != nil {
 			return nil, err
+		}
+		if s.Bound > 0 && float64(w.late) > s.LateShare*float64(t.Expected) {
+			t.GaveUp = time.Duration(now() - w.base)
+			break
 		}
 	}
 	w.countSegments()
