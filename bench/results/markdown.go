@@ -10,6 +10,9 @@ import (
 // maxColumns is how many measures fit side by side. A table with more, and few rows, is transposed.
 const maxColumns = 7
 
+// unmeasured stands for a missing figure where an empty cell could be overlooked.
+const unmeasured = "unmeasured"
+
 // Markdown returns the report. It links the plots as files beside it.
 func (r *Run) Markdown() string {
 	var page strings.Builder
@@ -31,6 +34,7 @@ func (r *Run) Markdown() string {
 			}
 		}
 		b.writeNotes(&page)
+		b.writeOverview(&page)
 	}
 	return page.String()
 }
@@ -69,7 +73,7 @@ func (b *Benchmark) writeGoals(page *strings.Builder) {
 			row[5] = fmt.Sprintf("%d of %d rounds", goal.met(figure), len(figure))
 		}
 		if len(figure) == 0 {
-			row[5] = "unmeasured"
+			row[5] = unmeasured
 		}
 		if len(figure) > 0 || goal.Always {
 			g.rows = append(g.rows, row)
@@ -168,6 +172,31 @@ func (b *Benchmark) writeNotes(page *strings.Builder) {
 		paragraph(page, "## Notes")
 		paragraph(page, strings.Join(notes, "\n"))
 	}
+}
+
+// writeOverview has only the medians, since the tables above it have their ranges.
+func (b *Benchmark) writeOverview(page *strings.Builder) {
+	if len(b.Overview) == 0 {
+		return
+	}
+	head := []string{""}
+	for _, s := range b.Servers {
+		head = append(head, b.server(s.Name).Title)
+	}
+	g := grid{labels: 1, rows: [][]string{head}}
+	for _, r := range b.Overview {
+		row := []string{r.Title}
+		for _, s := range b.Servers {
+			cell := unmeasured
+			if figure := b.Series(Key{r.Load, s.Name}, r.Measure); len(figure) > 0 {
+				cell = r.Measure.Unit.Text(figure.Median())
+			}
+			row = append(row, cell)
+		}
+		g.rows = append(g.rows, row)
+	}
+	paragraph(page, "## Overview")
+	g.write(page)
 }
 
 // grid is a Markdown table. Its first row has the heads, and its first columns the labels.

@@ -46,6 +46,16 @@ type Layout struct {
 	Tables []Table `json:"tables,omitempty"`
 	Goals  []Goal  `json:"goals,omitempty"`
 	Plots  []Plot  `json:"plots,omitempty"`
+
+	// Overview, if it has rows, ends the report with a table that has a column for each server.
+	Overview []Row `json:"overview,omitempty"`
+}
+
+// Row is one measure of one load in the overview.
+type Row struct {
+	Title   string  `json:"title"`
+	Load    string  `json:"load"`
+	Measure Measure `json:"measure"`
 }
 
 // Server is how a server is shown.
