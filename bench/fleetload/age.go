@@ -22,20 +22,26 @@ type Age struct {
 	Bytes   int64         // the limit of a full history
 	Window  time.Duration // in which an idle relay is watched
 	Streams Fleet         // its Rounds are also those of the burst; its Rates replace the search
-	Only    []string      // some of ageParts; none means all
+	Buffers Buffers
+	Only    []string // some of ageParts; none means all
 }
 
 // The full run, and a smoke test with meaningless figures. The streams have no budget, because a
 // rough search could not show a difference of a tenth.
 var (
-	StandardAge = Age{Bytes: 128 << 20, Window: 10 * time.Second, Streams: Fleet{Consumers: StandardConsumers, Rounds: 2, Step: Standard.Step}}
-	QuickAge    = Age{
+	StandardAge = Age{
+		Bytes: 128 << 20, Window: 10 * time.Second,
+		Streams: Fleet{Consumers: StandardConsumers, Rounds: 2, Step: Standard.Step},
+		Buffers: Buffers{Bytes: 1 << 30, Rate: 30_000, Step: 8 * time.Second, Rounds: 3},
+	}
+	QuickAge = Age{
 		Bytes: 2 << 20, Window: 200 * time.Millisecond,
 		Streams: Fleet{Consumers: MinConsumers, Clients: 1, Rounds: 1, Step: 100 * time.Millisecond, Rates: []float64{commonRate}},
+		Buffers: Buffers{Bytes: 2 << 20, Rate: lowStreamRate, Step: 200 * time.Millisecond, Rounds: 1},
 	}
 )
 
-var ageParts = []string{"burst", "cold", "idle", "streams"}
+var ageParts = []string{"burst", "cold", "idle", "streams", "buffers"}
 
 // The names of the loads.
 const (
@@ -115,6 +121,9 @@ func (o Age) Benchmark() (b runner.Benchmark, err error) {
 			add(emptyStreams, false, a.streamSpec(s), a.searchStreams(emptyStreams, s))
 			add(fullStreams, false, a.full(a.streamSpec(s)), a.searchStreams(fullStreams, s))
 		}
+	}
+	if o.wants("buffers") {
+		b.Loads = append(b.Loads, a.buffersLoad())
 	}
 	return b, nil
 }
@@ -233,7 +242,7 @@ func (o Age) layout() results.Layout {
 	}
 	empty := results.Key{Load: emptyBurst, Server: relay}
 	return results.Layout{
-		Name: "age", Title: "A full history, a cold file and an idle relay",
+		Name: "age", Title: "A full history, full buffers, a cold file and an idle relay",
 		Method: fmt.Sprintf("A full history has a limit of %s, and has been sent %d times as much: the demo's events, in rows of 1 to 16, from %d fleets. "+
 			"Each server starts on a copy of it. In the summary, the other figure is that of an empty history.", units.FormatSize(o.Bytes), ageTurns, ageFleets),
 		Goals: []results.Goal{
@@ -264,6 +273,7 @@ func (o Age) layout() results.Layout {
 					"The agents belong to one of the fleets, which as the largest soon drops its own rows. " +
 					"The full stream of NATS has the full history's limit as its max_bytes, and has been sent as much, in the streams' events.",
 			},
+			o.Buffers.table(),
 		},
 	}
 }

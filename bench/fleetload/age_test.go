@@ -53,6 +53,7 @@ func TestAQuickRunOfAge(t *testing.T) {
 	hasFigure(t, run, "sluice", historyFile, coldBackup, coldStart, coldScan)
 	hasFigure(t, run, "sluice", stepMeasures.wakeUps, idleAlone, idleSubscribed)
 	hasFigure(t, run, "sluice", results.EventsPerSecond, emptyStreams, fullStreams)
+	hasFigure(t, run, "sluice", results.P99, fullBuffers, collectedBuffers)
 	reportHas(t, run, fullStreams+", NATS JetStream, round 1: not available here")
 }
 

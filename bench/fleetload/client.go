@@ -35,6 +35,8 @@ type share struct {
 	SigningKey []byte // if each consumer has a signed token
 	Noisy      bool   // one fleet is not measured, and clients neither compress nor ping
 	Index, Of  int
+
+	Uncompressed bool // no consumer offers compression
 }
 
 // order tells the client processes to play one step.
@@ -46,7 +48,8 @@ type order struct {
 	Settle        time.Duration
 	Drain         time.Duration
 	Linger        time.Duration
-	Profile       string // file for a CPU profile of the first process, "" for none
+	Bound         time.Duration // if set, the step ends once its p99 can no longer be under it
+	Profile       string        // file for a CPU profile of the first process, "" for none
 }
 
 // Client is a client process. It reads its share from in and connects, and then
@@ -140,7 +143,8 @@ func (s share) memberWith(r role, token string) load.Member {
 	if s.Noisy && r.team == noisyTeam {
 		m.Categories = 0
 	}
-	if s.likeRealClients() && m.Kind == load.WebSocket && r.deflate != load.NoDeflate {
+	mayCompress := s.likeRealClients() && !s.Uncompressed
+	if mayCompress && m.Kind == load.WebSocket && r.deflate != load.NoDeflate {
 		m.Request = append(bytes.TrimSuffix(m.Request, []byte("\r\n")), deflateOffer+"\r\n"...)
 		m.Deflate = r.deflate
 		if m.Packed { // a count of messages says nothing about their events
@@ -165,7 +169,9 @@ func trusting(certFile string) (*tls.Config, error) {
 func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) (_ *load.Tally, err error) {
 	script := load.Script{First: o.First, Events: make([]load.Cue, o.Events), Rate: o.Rate, Start: o.Start, Settle: o.Settle, Drain: o.Drain}
 	script.Linger = o.Linger
-	script.Gather = o.AskEvery != 0 // an overload of the server may be one of the client too
+	script.Bound = o.Bound
+	script.LateShare = 0.01 * float64(s.Of) // a hundredth of the deliveries to all processes
+	script.Gather = o.AskEvery != 0         // an overload of the server may be one of the client too
 	e.askEvery = o.AskEvery
 	for i := range script.Events {
 		script.Events[i], _, _ = e.draw(o.First + i)

@@ -1,4 +1,4 @@
-// Package fleetload measures the relay and its peers under the load "teams":
+// Package fleetload measures the relay and its peers under the load "fan-out":
 // agents in teams that publish single events, each on its own WebSocket, and
 // consumers that follow a session, a team, all questions or everything.
 //
@@ -12,6 +12,9 @@
 // The steps of a round are a [Curve], and all curves are the [Results]. The samples are made
 // from those, for a live run as for a file that [Upgrade] reads.
 //
+// [Held] searches the same loads under one bound for all events, and then confirms the rate in a
+// long step. [Headline] sends one event at a time to all consumers, and [Audience] adds their memory.
+//
 // [Fleet.Neighbours] gives each team its own fleet in a relay as it is deployed. One fleet
 // disturbs the relay, and a probe in the calling process times what the others get.
 //
@@ -19,7 +22,8 @@
 // the steps that only one core can do.
 //
 // [Age] compares a history that has turned over with an empty one, under a burst and under the
-// streams. It also counts the disk's requests for a cold file, and an idle relay's wake-ups.
+// streams. It also counts the disk's requests for a cold file, and an idle relay's wake-ups,
+// and times a garbage collection with full replay buffers.
 //
 // [Board] measures viewers of the session list. It runs in one process.
 //
@@ -47,6 +51,7 @@
 //     ends only below a rate that has failed twice.
 //   - FLEETLOAD-4: a peer that is reported with a history is measured only after that
 //     history has shown the events of the warm-up.
-//   - FLEETLOAD-5: a history is reported as full only if it has dropped events for space, and
-//     the disk's requests only if the measured process has read what the disk has.
+//   - FLEETLOAD-5: a history or a buffer is reported as full only if it has dropped events for
+//     space, and the disk's requests only if the measured process has read what the disk has.
+//   - FLEETLOAD-6: Held reports only a rate that one step has sustained for its whole length.
 package fleetload

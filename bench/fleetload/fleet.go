@@ -14,6 +14,8 @@ import (
 const (
 	// floodLabel is the part that measures the first row of the Table.
 	floodLabel = "flood"
+	// fanOutLabel is the manual's name for the form Deployed.
+	fanOutLabel = "fan-out"
 	// usualLabel stands for the parts that run if none is selected.
 	usualLabel = "usual"
 )
@@ -180,6 +182,9 @@ func (f *Fleet) plan() (selected []setup, withFlood bool, err error) {
 		for _, each := range form.servers() {
 			s := setup{options: f, contestant: &each, form: form, shape: form.shape(f.Consumers)}
 			names := []string{s.label(), each.name, string(form)}
+			if form == Deployed {
+				names = append(names, fanOutLabel)
+			}
 			if each.isVariant {
 				names = append(names, variantsLabel)
 			}
@@ -203,7 +208,7 @@ func (f *Fleet) plan() (selected []setup, withFlood bool, err error) {
 	}
 	for _, pattern := range f.Only {
 		if !used[pattern] {
-			return nil, false, fmt.Errorf("%w: no part matches %q: name usual, variants, deployed, streams, distant, large, plain, tls, flood, or one of %s, alone or as SERVER-FORM",
+			return nil, false, fmt.Errorf("%w: no part matches %q: name usual, variants, fan-out, streams, distant, large, plain, tls, flood, or one of %s, alone or as SERVER-FORM",
 				runner.ErrOptions, pattern, strings.Join(names, ", "))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/results"
 	"github.com/sluice-relay/sluice/bench/server"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // Form is how a server is set up, and under which load.
@@ -167,13 +168,33 @@ func historyBytes(s Shape) int { return max(32<<20, s.Teams*6<<20) }
 // tokenOf returns the token of a grant. The relay listens only on loopback.
 func tokenOf(grant string) string { return "fleet-benchmark-" + grant }
 
-// accessFile gives each team a fleet and a grant, without limits.
+const grantFormat = "[[grant]]\nname = %q\nfleet = %q\ntoken = %q\nmay = [\"publish\", \"observe\"]\n"
+
+// accessFile has the teams' grants, and that of the noisy fleet.
 func accessFile(s Shape) []byte {
-	const grant = "[[grant]]\nname = %q\nfleet = %q\ntoken = %q\nmay = [\"publish\", \"observe\"]\n"
-	text := fmt.Appendf(nil, "max_fleets = %d\n", max(256, s.Teams+1))
+	return fmt.Appendf(appendGrants(nil, s), grantFormat, noisyGrant, name('t', noisyTeam), tokenOf(noisyGrant))
+}
+
+// appendGrants gives each team a fleet and a grant, without limits.
+func appendGrants(text []byte, s Shape) []byte {
+	if s.Teams >= auth.DefaultMaxFleets {
+		text = fmt.Appendf(text, "max_fleets = %d\n", s.Teams+1)
+	}
 	for i := range s.Teams {
 		team := name('t', i)
-		text = fmt.Appendf(text, grant, team, team, tokenOf(team))
+		text = fmt.Appendf(text, grantFormat, team, team, tokenOf(team))
 	}
-	return fmt.Appendf(text, grant, noisyGrant, name('t', noisyTeam), tokenOf(noisyGrant))
+	return text
+}
+
+// initRelay has the files of "sluice init", and the teams' grants. Its name is that of the
+// contestant whose consumers ask for no delay.
+func initRelay(shape Shape) server.Spec {
+	return server.AfterInit("", func(_ *server.Server, access string) error {
+		text, err := os.ReadFile(access)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(access, appendGrants(text, shape), 0o600)
+	})
 }

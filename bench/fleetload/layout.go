@@ -51,7 +51,7 @@ func (r *Results) layout() results.Layout {
 		return results.Panel{Title: f.title() + size, Loads: []string{f.title()}, Measure: results.EventsPerSecond, Detail: results.DeliveriesPerSecond}
 	}
 	return results.Layout{
-		Name: "fleet", Title: "Teams and streams", Method: r.method(), Goals: fleetGoals(),
+		Name: "fleet", Title: "Fan-out and streams", Method: r.method(), Goals: fleetGoals(),
 		Tables: append([]results.Table{
 			{Title: "Highest sustained rates", Loads: highest, Measures: []results.Measure{results.EventsPerSecond, results.DeliveriesPerSecond, m.failsAt}},
 			{Title: "At the highest rates", Note: stepNote, Loads: highest, Measures: step},
@@ -94,7 +94,7 @@ func (r *Results) layout() results.Layout {
 func (r *Results) method() string {
 	s := r.Shape
 	return strings.Join([]string{
-		fmt.Sprintf("- **Teams:** %d agents in %d teams publish single events, and ping after each. Of %d consumers, %d follow a session, %d a team, "+
+		fmt.Sprintf("- **Teams** is the fan-out: %d agents in %d teams publish single events, and ping after each. Of %d consumers, %d follow a session, %d a team, "+
 			"%d all questions and %d everything. Each team is a fleet, three of four consumers offer compression, and the delay is %v. "+
 			"In memory, there is one fleet without tokens, pings or compression.",
 			s.Agents, s.Teams, s.consumers(), s.OfSession, s.OfTeam, s.OfQuestions, s.OfEverything, delay),

@@ -24,10 +24,13 @@ type Latency struct {
 
 // Point is the result of one step.
 type Point struct {
-	form Form // sets the limit of routine events
+	form   Form          // sets the limit of routine events
+	bound  time.Duration // if set, the one limit of all events
+	gaveUp time.Duration // as in load.Tally
 
 	Rate float64 `json:"events_per_second"`
 
+	All       Latency `json:"all"`
 	Routine   Latency `json:"routine"`
 	Questions Latency `json:"questions"`
 	Errors    Latency `json:"errors"`
@@ -74,7 +77,12 @@ func pointOf(rate float64, length time.Duration, t *load.Tally) Point {
 	for part, segments := range t.Segments {
 		writes[part] = float64(segments) / length.Seconds()
 	}
+	var all load.Histogram
+	for _, h := range t.Latency {
+		all.Merge(h)
+	}
 	return Point{
+		All: latency(&all), gaveUp: t.GaveUp,
 		Rate: rate, Routine: latency(t.Latency[categoryRoutine]), Questions: latency(t.Latency[categoryQuestion]), Errors: latency(t.Latency[categoryError]),
 		Pongs: latency(t.Pongs), Writes: writes, Unread: t.Unread, Unanswered: t.Unanswered,
 		ClientLag: t.Lag.Quantile(0.99), BytesPerSecond: float64(t.Bytes) / length.Seconds(),
@@ -98,6 +106,9 @@ func (p Point) check() error {
 func (p Point) complete() bool { return p.Missing+p.Unanswered+p.ConnsLost+p.wrong() == 0 }
 
 func (p Point) sustained() bool {
+	if p.bound > 0 {
+		return p.complete() && p.All.P99 < p.bound
+	}
 	return p.complete() && p.Routine.P99 < p.form.routineLimit() && max(p.Questions.P99, p.SecondFleet.P99) < questionLimit
 }
 
@@ -112,7 +123,13 @@ func (p Point) clientBound() bool {
 
 // String returns a line of progress.
 func (p Point) String() string {
+	if p.gaveUp > 0 {
+		return fmt.Sprintf("%6.0f/s: given up", p.Rate)
+	}
 	latencies := "routine " + millis(p.Routine.P99)
+	if p.bound > 0 {
+		latencies = "all " + millis(p.All.P99)
+	}
 	if p.Questions.P99 > 0 {
 		latencies = "questions " + millis(p.Questions.P99) + ", " + latencies
 	}

@@ -44,6 +44,7 @@ type setup struct {
 	shape      Shape
 	act        string // the name of the row, if one fleet is noisy
 	large      bool
+	held       *Held // nil unless one bound holds for all events
 }
 
 // stage is the server of a trial with the fleet connected to it. It belongs to the trial's goroutine.
@@ -62,6 +63,7 @@ type offer struct {
 	rate      float64
 	length    time.Duration
 	searching bool
+	mayGiveUp bool // once it can no longer keep Held.Bound; it is then incomplete
 
 	// askEvery is 0 for the usual events. In an overload, one event in that many is
 	// a quiet agent's question.
@@ -81,6 +83,9 @@ func (s setup) label() string {
 	if s.large {
 		return s.contestant.name + "-" + largeLabel
 	}
+	if s.held != nil {
+		return s.contestant.name + "-" + s.held.Name
+	}
 	return cmp.Or(s.act, s.contestant.name+"-"+string(s.form))
 }
 
@@ -88,6 +93,9 @@ func (s setup) label() string {
 func (s setup) title() string {
 	if s.large {
 		return largeTitle
+	}
+	if s.held != nil {
+		return s.held.Name
 	}
 	return s.form.title()
 }
@@ -135,6 +143,7 @@ func (s *stage) connect(ctx context.Context) (err error) {
 		}
 	}
 	sh := share{Server: s.contestant.name, Form: s.form, Addr: at.Addr, Cert: at.Cert, Shape: s.shape, Noisy: s.act != "", Of: s.options.Clients}
+	sh.Uncompressed = s.held != nil
 	if s.contestant.signsTokens {
 		sh.SigningKey, err = os.ReadFile(filepath.Join(at.Dir, signingKeyFile))
 		if err != nil {
@@ -215,6 +224,9 @@ func (s *stage) play(ctx context.Context, of offer, measured bool) (Point, error
 	case of.searching && s.shape.Streams:
 		o.Drain = streamDrain
 	}
+	if of.mayGiveUp {
+		o.Bound = s.held.Bound
+	}
 	second, err := s.secondFleet(length)
 	if err != nil {
 		return Point{}, err
@@ -240,6 +252,9 @@ func (s *stage) play(ctx context.Context, of offer, measured bool) (Point, error
 	serverAfter, clientAfter := s.cpu()
 	p := pointOf(rate, length, t)
 	p.form = s.form
+	if s.held != nil {
+		p.bound = s.held.Bound
+	}
 	p.SecondFleet = asked
 	p.Missing += int64(asked.Failed)
 	p.SteadyDeliveries = float64(t.Steady) / (length - o.Settle).Seconds()

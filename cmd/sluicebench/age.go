@@ -14,13 +14,14 @@ const ageHelp = `Fills a history with small rows of 40 fleets until it has turne
    cold      the disk's requests for a backup, a start and a scan, with the file out of the cache
    idle      wake-ups and CPU time of a relay without events, alone and with subscribers
    streams   the highest rate on a full and on an empty history, beside NATS JetStream
+   buffers   the streams' latency with 1 GiB of replay buffers, during a garbage collection and after it
 
 Set TMPDIR to choose the disk. A figure that cannot be counted there is left out, with a
 message. The report is written to age.md in the --out directory.`
 
 func ageEntry() entry {
 	return entry{
-		name: "age", usage: "measure a full history, a cold file and an idle relay", help: ageHelp,
+		name: "age", usage: "measure a full history, full buffers, a cold file and an idle relay", help: ageHelp,
 		flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: flagOnly, Usage: "run only these comma-separated `PARTS`"},
 			&cli.StringFlag{Name: "size", Value: "128MiB", Usage: "`SIZE` of the full history"},

@@ -28,23 +28,23 @@ fleet-latency.svg to the --out directory, even if a part fails or the run is int
 A part is a server, SERVER-FORM, or one of these. The default is usual.
 
    usual       The next four, without the variants and bun-deflate.
-   deployed    Teams: 2,000 agents in 20 teams publish single events to 10,000 consumers,
+   fan-out     2,000 agents in 20 teams publish single events to 10,000 consumers,
                with TLS and a history. The p99 of routine events must stay under 1 s, and
-               that of questions under 100 ms.
+               that of questions under 100 ms. In SERVER-FORM, its name is deployed.
    streams     500 agents send events of 300 bytes, each to two viewers, with TLS and a
                history. The p99 must stay under 250 ms.
    distant     The streams on the relay, with a sync of 2 ms (needs strace) and a second
                fleet, whose questions must stay under 100 ms.
-   large       One step of deployed on the relay and Bun, with as many consumers as the
+   large       One step of fan-out on the relay and Bun, with as many consumers as the
                limit of descriptors allows, up to 50,000.
    variants    The deployed relay without a delay, under both loads, and with consumers that
                follow as the public clients do: over SSE, with a cursor and a signed token,
                without gzip and with it.
-   plain, tls  The load of deployed, in memory.
+   plain, tls  The fan-out, in memory.
    flood       One fleet floods, as in "sluicebench neighbours --only sockets".
 
 The servers are sluice-delay, nats, centrifugo and bun-delay, and on request sluice (no
-delay), sluice-sse, sluice-gzip and bun-deflate (only deployed), and bun (only in memory).
+delay), sluice-sse, sluice-gzip and bun-deflate (only fan-out), and bun (only in memory).
 "make peers" installs the peers; missing ones are skipped.
 
    sluicebench fleet --only usual,variants
@@ -57,10 +57,10 @@ delay), sluice-sse, sluice-gzip and bun-deflate (only deployed), and bun (only i
 
 func fleetEntry() entry {
 	return entry{
-		name: "fleet", usage: "measure the relay and its peers under teams of agents, and under streams", help: fleetHelp,
+		name: "fleet", usage: "measure the relay and its peers under fan-out and streams, with a delay and compression", help: fleetHelp,
 		flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: flagOnly, Usage: "run only these comma-separated `PARTS`"},
-			&cli.IntFlag{Name: flagConsumers, Value: fleetload.StandardConsumers, Usage: "scale the teams to `N` consumers"},
+			&cli.IntFlag{Name: flagConsumers, Value: fleetload.StandardConsumers, Usage: "scale the fan-out to `N` consumers"},
 			&cli.IntFlag{Name: flagFleetClients, Usage: "`N` client processes", DefaultText: "half the cores"},
 			&cli.FloatSliceFlag{Name: flagRate, Aliases: []string{"rates"}, Usage: "measure these comma-separated `RATES`, in events a second, instead of searching; one round unless --rounds is given"},
 			&cli.BoolFlag{Name: flagOverload, Usage: "with --rates, take the last for the highest rate, and offer deployed servers 1.5 times as much"},

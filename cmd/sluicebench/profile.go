@@ -30,8 +30,8 @@ directory, with a copy of the relay. Links there lead to the latest profiles. By
 it runs these loads on a deployed relay, which takes about three minutes:
 
    latency               one event at a time to 10,000 consumers, for 10 s
-   fleet-delay-deployed  teams, with consumers on WebSockets
-   fleet-sse-deployed    teams, with consumers that follow as the public clients do
+   fleet-delay-deployed  fan-out, with consumers on WebSockets
+   fleet-sse-deployed    fan-out, with consumers that follow as the public clients do
    fleet-delay-streams   streams
    return                10,000 readers connect, stay away and come back, as in "sluicebench
                          return". Both arrivals are recorded for 8 s.
@@ -81,7 +81,7 @@ func (a *app) profileCommand() *cli.Command {
 		Flags: withCommonFlags([]cli.Flag{
 			&cli.StringSliceFlag{Name: flagOnly, Value: usualProfiles, Usage: "run only loads that match `PATTERN`; may be repeated"},
 			profilesFlag(),
-			&cmdline.DurationFlag{Name: flagLength, Value: 20 * time.Second, Usage: "`DURATION` of the profiles of teams, streams and scenarios, at least 1s"},
+			&cmdline.DurationFlag{Name: flagLength, Value: 20 * time.Second, Usage: "`DURATION` of the profiles of fan-out, streams and scenarios, at least 1s"},
 		}, flagQuick, flagRounds, flagRev, flagProfile, flagProfileLength),
 		Action: interruptible(a.runProfile),
 	}
