@@ -1,6 +1,6 @@
 # The benchmarks' targets. The Makefile includes this file, so run them from there.
 
-# "make bench CONSUMERS=100000" sizes the teams. With ONLY, it runs scenarios of
+# "make bench CONSUMERS=100000" sizes the fan-out. With ONLY, it runs scenarios of
 # "make bench-suite" instead: "make bench ONLY=fanout-ws-10k-* ROUNDS=5".
 CONSUMERS ?=
 ONLY   ?=
@@ -9,8 +9,8 @@ BENCH_OUT ?= bench/out
 REVISION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
 .PHONY: bench
-bench: ## measure the relay alone (under a minute), then beside NATS, Centrifugo and Bun (24 minutes)
-	$(MAKE) -j1 -k $(if $(ONLY),bench-suite,bench-alone bench-latency bench-fleet bench-short-return)
+bench: ## measure the relay alone (under a minute), then beside its peers, and print the README's table (half an hour)
+	$(MAKE) -j1 -k $(if $(ONLY),bench-suite,bench-alone bench-latency bench-fleet bench-short-return bench-table ROUNDS=$(patsubst 0,1,$(ROUNDS)))
 
 # Every benchmark takes these. BENCH_FLAGS='--slow-sync 2ms' or '--link far' adds a distance.
 BENCH_FLAGS ?=
@@ -22,6 +22,13 @@ bench-alone: build ## measure the relay's latency and deliveries a second at 1,0
 	bin/sluicebench run --out '$(BENCH_OUT)/alone' $(BENCH_FLAGS) --revision '$(REVISION)' \
 		--rounds 1 --targets sluice --rivals= --only 'fanout-ws-1k-*' --only 'fanout-ws-10k-*'
 
+# TABLE_FLAGS='--only streams' chooses loads and servers; see "sluicebench table --help".
+TABLE_FLAGS ?=
+
+.PHONY: bench-table
+bench-table: build peers ## measure the README's table (a quarter of an hour for each round)
+	bin/sluicebench table $(COMMON) --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %) $(TABLE_FLAGS)
+
 .PHONY: bench-latency
 bench-latency: build peers rivals ## measure one event's latency to 1,000 and up to 100,000 consumers (7 minutes)
 	bin/sluicebench latency $(COMMON) --rounds $(ROUNDS)
@@ -31,7 +38,7 @@ bench-distance: build peers ## measure slow disks, a distant NATS and far links 
 	bin/sluicebench distance $(COMMON) --rounds $(ROUNDS)
 
 .PHONY: bench-age
-bench-age: build nats-peer ## measure a full history beside an empty one, a cold file and an idle relay (4 minutes)
+bench-age: build nats-peer ## measure a full history beside an empty one, full buffers, a cold file and an idle relay (6 minutes, 3 GB)
 	bin/sluicebench age $(COMMON) --rounds $(ROUNDS)
 
 # Puts Node 22 and Python on a command's PATH, as far as they can be installed.
@@ -78,7 +85,7 @@ SMALL_BENCHES := $(addprefix bench-,neighbours serial board chat otlp cursors lo
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
 bench-all: ## run every benchmark but bench-guest (more than an hour)
-	$(MAKE) -j1 -k bench-latency bench-distance bench-age bench-users bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
+	$(MAKE) -j1 -k bench-table bench-latency bench-distance bench-age bench-users bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
 		bench-grants bench-aepws bench-ahead bench-firehose bench-sync
 
 .PHONY: bench-suite
@@ -187,6 +194,7 @@ bench-guest: build ## measure up to 500,000 real sockets in an emulated guest (a
 .PHONY: bench-quick
 bench-quick: build rivals ## check that the benchmark suite runs; ignore its figures
 	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(REVISION)'
+	bin/sluicebench table --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench latency --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench distance --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench age --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'

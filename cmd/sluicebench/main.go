@@ -40,7 +40,7 @@ func (a *app) main(ctx context.Context, args []string) int {
 // benchmarks is the table of all benchmarks, in the order of the help.
 func benchmarks() []entry {
 	return []entry{
-		latencyEntry(), fleetEntry(), returnEntry(), distanceEntry(), ageEntry(), usersEntry(),
+		tableEntry(), latencyEntry(), fleetEntry(), returnEntry(), distanceEntry(), ageEntry(), usersEntry(),
 		neighboursEntry(), serialEntry(), boardEntry(), chatEntry(), otlpEntry(),
 		runSuiteEntry(), peersEntry(), tlsEntry(), loopsEntry(), adminEntry(),
 		compressEntry(), cursorsEntry(), tokensEntry(), historyEntry(), restartEntry(),
