@@ -39,10 +39,16 @@
 // Rejected designs:
 //
 //   - Re-encoding events: numbers, order and escapes would change (R194).
-//   - Checking the grammar with sonic: its skipping paths accept bad escapes and
-//     control characters, and it is no faster for a usual event.
-//   - Reading or writing frames with sonic: our code is as fast, or faster, and
-//     sonic's decoder slows every start. bench/baseline/json.md has the figures.
+//   - Checking the grammar with sonic: it accepts invalid UTF-8, bad escapes
+//     and control characters in strings, and does not say where the members
+//     are. It is faster only for unusually long events.
+//   - Reading or writing frames with sonic: our code is as fast, or faster.
+//     Sonic's decoder would also compile code at every start, so the program
+//     does not link it.
+//
+// To compare this package with sonic, run:
+//
+//	make microbench BENCH=Sonic PKG=./codec/aep
 //
 // Rule numbers refer to the AEP relay's wire contract.
 package aep

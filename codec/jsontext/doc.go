@@ -11,7 +11,19 @@
 //
 // Input is never modified. Scanning and iterating do not allocate, except where
 // sonic skips a long value or a string with many escaped quotes. Sonic also checks
-// the UTF-8 of long texts. bench/baseline/json.md compares this package with it.
+// the UTF-8 of long texts.
+//
+// Sonic is used only where it is faster, and changes neither the bytes sent nor
+// what is accepted. It finds the end of a long object or array several times as
+// fast as our iterators, but is slower for a short one. A text that is made to
+// defeat it, such as a long list of empty arrays, takes about twice as long as
+// without it. One call reads at most 32 KiB, because the runtime cannot preempt
+// sonic's code.
+//
+// FuzzLongIterators and FuzzLongText check that both ways give the same results. To
+// compare their speed, run:
+//
+//	make microbench BENCH=Skip PKG=./codec/jsontext
 //
 // Thread rule: a Scanner, an iterator or a NameSet belongs to one goroutine at
 // a time. Everything else is safe for concurrent use.

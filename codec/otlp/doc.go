@@ -31,9 +31,13 @@
 //   - Unmarshalling a whole export: two bytes of an empty span become 300.
 //   - protojson: it reads ids as base64, and OTLP writes them in hexadecimal.
 //   - Decoding JSON into structs with sonic: it decodes all of a list before a
-//     limit can refuse it, and merges repeated members. It only finds the ends
-//     of long values here. bench/baseline/json.md has the figures.
+//     limit can refuse it, and merges repeated members. It is also hardly faster
+//     than our iterators. So sonic only finds the ends of long values here.
 //   - The collector packages, for the responses: they import gRPC.
+//
+// To compare the two decoders, and to time the mapping of whole exports, run:
+//
+//	make microbench BENCH='Sonic|MapRecorded' PKG=./codec/otlp
 //
 // Rule numbers refer to docs/protocols/otlp.md.
 package otlp

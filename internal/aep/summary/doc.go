@@ -88,5 +88,11 @@
 // Any goroutine may call this package, unless a method says otherwise. Each table has one
 // mutex, under which nothing else is locked.
 //
+// # Rejected designs
+//
+// Encoding a row with sonic is slower than appending its JSON by hand. To compare the two, run:
+//
+//	make microbench BENCH=Sonic PKG=./internal/aep/summary
+//
 // The contracts are docs/protocols/cursor.md, section 3, and aep-sessions.md.
 package summary
