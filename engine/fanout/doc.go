@@ -130,6 +130,10 @@
 // Frames that are not events are not compressed, so they may go inside a unit. With a
 // [StreamEncoder] they go between units instead.
 //
+// Compression costs CPU time for each group on each loop, so it pays only for large groups
+// (see autoMembers). There it can raise the highest rate, because a busy loop spends most of
+// its time encrypting and writing bytes.
+//
 // # Concurrency
 //
 // Only the loop's goroutine may call into a set, which comments mark as "loop only". The
@@ -210,6 +214,7 @@
 //     for every group of one member, and each group would hold its own copy meanwhile.
 //   - A Bloom filter of each loop's keys in the Waker: keys could not be removed, and the
 //     exact table causes under 1 % of the time spent waiting for locks.
+//   - A bit set in front of the router's map of keys: no measurable gain.
 //
 // # Where to change what
 //

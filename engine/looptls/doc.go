@@ -8,6 +8,9 @@
 //     a coroutine, a step at a time, on a small pool. One that waits for its peer
 //     occupies no worker. The protocol's handler exists from the accept, so that
 //     its limits and its shutdown cover unfinished handshakes.
+//   - Bursts: a handshake costs CPU time once its whole ClientHello has arrived.
+//     The oldest and the newest take turns, so that a new client need not wait
+//     for the burst before it.
 //   - Reading: the loop cuts input into whole records for the tls.Conn. When they
 //     are used up, it gets a temporary error, which it forgets. That is how
 //     crypto/tls behaves, not what it promises: TestInputSplitAtEveryByte pins it.

@@ -76,6 +76,13 @@
 // size its TCP window and bounds only the unsent bytes. window.go has the design, and
 // the memory budget for large windows.
 //
+// # What a write costs
+//
+// A write costs more with many sockets than with few, because the kernel's state for a
+// socket falls out of the cache. A write to a nearly full buffer also costs more. With
+// many cores, the kernel and the network are the likely limits of a fan-out: a million
+// deliveries of 600 bytes a second are 4.8 Gbit/s.
+//
 // # TLS and other layers
 //
 // A [ListenerGroup] can have layers, such as TLS, between its sockets and their
@@ -126,8 +133,8 @@
 //     reschedules itself starves reads (700 ms against 2 ms). A byte through a socket
 //     pair allocates nothing and queues behind the other sockets.
 //   - An io_uring writer with up to 256 sends a call: 1.2 times cheaper with one event
-//     in flight and 1.1 times when saturated, against a goal of 1.3. Docker's default
-//     filter and our systemd unit block it.
+//     in flight and 1.1 times when saturated, too little for a second writer. Docker's
+//     default filter and our systemd unit block it.
 //   - Loops locked to threads, for IORING_SETUP_DEFER_TASKRUN: sends that never wait
 //     have nothing to defer, and one event took 28 us of CPU instead of 21.
 //   - Waiting in poll(2) at the end of OnTraffic, to avoid the runtime.Gosched with
@@ -137,4 +144,9 @@
 //     interrupts: half the wake-ups, but at most 5 % less CPU, and urgent events wait 2
 //     ms.
 //   - Huge pages for the heap, by madvise(2): about 5 % less CPU, within the noise.
+//   - send(2) in place of write(2), to skip the file layer: no measurable gain.
+//   - Prefetching the state of the next connections during a fan-out, with or without
+//     their TLS keys: no measurable gain.
+//   - Reading the clock once for each read from a socket, instead of twice: no
+//     measurable gain.
 package netloop

@@ -27,6 +27,10 @@
 // A closing connection flushes its output, sends a FIN and then discards input
 // for a short time, so that a reset cannot overtake the response (R76).
 //
+// When many subscribers connect at once, a loop opens only a few streams in
+// each turn, and other requests pass them (Exchange.Pace). A health check still
+// waits in the kernel's accept queue, behind each connection ahead of it.
+//
 // Thread rule: a Worker, its connections, exchanges and peers belong to one
 // loop; every method is loop only unless it says otherwise. Budget may be used
 // by any goroutine. Work that may block goes through Exchange.Go; its result is

@@ -26,6 +26,10 @@
 // knows no grant or socket, and its only state is a table that interns large filters
 // (shared.go).
 //
+// A small event takes nearly twice the size of its text in memory, because the table of its
+// attributes, its struct and its entry are kept too. stream.Entry is exported, so it cannot
+// shrink.
+//
 // # Entries that are not events
 //
 // The log also holds rows, which are changes of the session list. Code that reads the log must
@@ -48,4 +52,5 @@
 //     less during a collection, but the relay takes a tenth more CPU time.
 //   - Huge pages for the heap: ingest gains about 8 %, but Go has no supported way to
 //     ask for them. The kernel's transparent_hugepage setting decides.
+//   - Allocating entries 32 at a time: no measurable gain.
 package entry

@@ -37,6 +37,9 @@
 // The engine delivers the snapshot, and then the changes from that position on, to each
 // [Watcher] as a fanout.Mirror. During an [Outage], snapshots say that they are outdated.
 //
+// A change to a question does not wait for the tick. So each question costs two writes to every
+// watcher that sees it: one when it is asked, and one when it ends.
+//
 // # Watches with a filter
 //
 // A row has an index key for its name, for each of its values, and for each attribute that all

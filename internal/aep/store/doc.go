@@ -64,6 +64,11 @@
 // a socket's routine event may wait briefly to share a commit with others, unless a publisher
 // or a subscriber would notice (shared.go).
 //
+// Requests that wait together share a commit too, whereas a lone publisher pays for one with
+// each request. A single NATS server that syncs every write does so for each batch of a commit,
+// so there a larger commit keeps questions waiting. The relay then prefers quick questions to a
+// higher rate.
+//
 // # Resuming from a cursor
 //
 // A subscription that starts at a cursor has a [Reader]. (In names such as SendPlace, "place"
@@ -79,6 +84,14 @@
 // sink refills the session buffers. It does that itself, because it needs room in the live
 // window (refill.go). Summaries that are not in memory are loaded on demand, and the fleets
 // take turns at that (summaries.go, owners.go).
+//
+// # Where the time goes
+//
+// Ingest has no hot spot. The kernel, scanning, the allocator and the session buffers take
+// similar shares. Profiles on two cores suggest that the allocator and the sessions' locks would
+// limit a node with many cores first, because they cause nearly all waiting for locks. The log's
+// lock and the wake-up table cause little of it, but every event passes through them, so they
+// set the final limit. "make bench-serial" measures the steps that only one core can do.
 //
 // # Invariants
 //
@@ -102,6 +115,13 @@
 //
 // The package knows no route and parses no request. A Reader refers to its connection only to
 // wake it and to send it cursors. [Hooks] has the two things that the store needs of the server.
+//
+// # Rejected designs
+//
+//   - Prefetching each session's set of keys for a whole batch: no measurable gain.
+//   - Doing a session's work once for each batch: a batch usually has fewer events than there
+//     are sessions, and looking them up costs very little.
+//   - A higher GOGC: even 400 saves no CPU time with many small streams.
 //
 // The contracts are docs/protocols/history.md and cursor.md.
 package store

@@ -14,6 +14,10 @@
 // transaction, and runs short transactions of its own (slices) if it falls
 // behind.
 //
+// Storing an event costs the same however many sessions receive it, so it is
+// the main cost when only one does. During replays, a commit seems to wait for
+// the CPU rather than the database, and a higher GOMAXPROCS does not help.
+//
 // Several relays on one host may share the file. Their writers take turns, and
 // each reads the others' rows at the start of every transaction and at every
 // poll interval.

@@ -11,6 +11,9 @@
 // Pin for each loop holds frames, up to twice the ring's bounds. A join sets position and
 // pin under the ring's lock, before the 101 is written.
 //
+// A burst takes about two writes for each consumer, because the first frame is sent
+// without waiting for more. Prefetching the next consumers' state gains nothing.
+//
 // Thread rule: any goroutine may call any method. Lock order: producer,
 // numbers, ring. Join and Phase may run on a loop, because they take no lock
 // that is held during I/O. Numbers has a goroutine that reserves ahead, and
