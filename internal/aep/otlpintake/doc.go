@@ -29,6 +29,9 @@
 // The two waits are for FIFO locks on the traces and on the sessions, which the code calls
 // turns (turn.go).
 //
+// Each fleet remembers its latest spans, so that the totals of usage do not depend on where one
+// export ends and the next begins.
+//
 // # Many small exports for one session
 //
 // Each would wait for the commit of the one before it. So an export that gets its sessions'
