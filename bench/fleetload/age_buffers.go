@@ -34,6 +34,9 @@ func (a *aging) buffersLoad() runner.Load {
 	spec := a.streamSpec(like)
 	spec.Env = append(spec.Env, "AEP_BUFFER_BYTES="+units.FormatSize(fleetsPerBuffer*b.Bytes))
 	open := func(ctx context.Context, t *runner.Trial) (runner.Play, error) {
+		if free := int64(readLimits().memoryBytes); free > 0 && free < 3*b.Bytes {
+			return nil, fmt.Errorf("%w: it needs %s of memory", server.ErrUnavailable, units.FormatSize(3*b.Bytes))
+		}
 		s := &stage{setup: like, trial: t}
 		round := func(ctx context.Context) error {
 			if err := t.Measure(collectedBuffers, func() ([]results.Value, error) { return b.measureCollecting(ctx, s) }); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/bench/runner"
 )
 
-var peakPerConnection = results.Measure{Name: "peak per connection", Unit: results.Bytes}
+var peakPerConnection = results.Measure{Name: "resident peak per connection", Unit: results.Bytes}
 
 // Audience is a [Headline] of one size on the relay, NATS and Centrifugo, which also measures the
 // memory of its connections. The relay has the settings of "sluice init".
@@ -31,6 +31,7 @@ func (a Audience) Load() (l runner.Load, err error) {
 	}
 	dialects := map[string]dialect{}
 	for _, e := range append([]entrant{{initRelay(oneAgent), sluice{}}}, peers...) {
+		e.Profiler = true
 		l.Servers = append(l.Servers, e.Spec)
 		dialects[e.Name] = e.dialect
 	}
@@ -44,26 +45,30 @@ func (a Audience) play(ctx context.Context, t *runner.Trial, d dialect) error {
 	if err != nil {
 		return err
 	}
-	empty, _, err := t.Server.Memory()
+	resident, _, err := t.Server.Memory()
 	if err != nil {
 		return err
 	}
-	perConnection := func(bytes int64) float64 { return float64(bytes-empty) / float64(a.Consumers) }
+	empty, err := t.Server.BytesInUse()
+	if err != nil {
+		return err
+	}
+	perConnection := func(bytes int64) float64 { return float64(bytes) / float64(a.Consumers) }
 	if err := all.grow(ctx, a.Consumers); err != nil {
 		return err
 	}
 	pause(ctx, a.Idle)
-	idle, _, err := t.Server.Memory()
+	idle, err := t.Server.BytesInUse()
 	if err != nil {
 		return err
 	}
-	t.Record(a.Name, results.MemoryPerConnection.Of(perConnection(idle)))
+	t.Record(a.Name, results.MemoryPerConnection.Of(perConnection(idle-empty)))
 	return t.Measure(a.Name, func() ([]results.Value, error) {
 		values, err := all.measure(ctx, a.Events, a.Rate)
 		if err != nil {
 			return nil, err
 		}
 		_, peak, err := t.Server.Memory()
-		return append([]results.Value{peakPerConnection.Of(perConnection(peak))}, values...), err
+		return append([]results.Value{peakPerConnection.Of(perConnection(peak - resident))}, values...), err
 	})
 }

@@ -182,7 +182,7 @@ func (f *Fleet) plan() (selected []setup, withFlood bool, err error) {
 		for _, each := range form.servers() {
 			s := setup{options: f, contestant: &each, form: form, shape: form.shape(f.Consumers)}
 			names := []string{s.label(), each.name, string(form)}
-			if form == Deployed {
+			if form == Deployed && slices.Contains(f.Only, fanOutLabel) { // no pattern matches it
 				names = append(names, fanOutLabel)
 			}
 			if each.isVariant {

@@ -81,7 +81,7 @@ func (h Held) search(ctx context.Context, s *stage) (float64, error) {
 	}
 	t := s.trial
 	earlier := t.Results().Series(results.Key{Load: h.Name, Server: t.Spec.Name}, searchedRate)
-	c := &Curve{Round: t.Round}
+	c := &Curve{Round: t.Round, hasOneBound: true}
 	err := s.search(ctx, c, &Curve{Highest: earlier.Median()})
 	return c.Highest, err
 }

@@ -68,3 +68,13 @@ func TestConsumersUnderOneBoundAskForNeitherDelayNorCompression(t *testing.T) {
 		}
 	}
 }
+
+func TestOneBoundIsSearchedAsFinelyAtALowRate(t *testing.T) {
+	c := &Curve{hasOneBound: true}
+	for _, p := range []Point{{Rate: 300}, {Rate: 330, Missing: 1}, {Rate: 330, Missing: 1}} {
+		c.add(p)
+	}
+	if next := c.nextRate(unseeded, false); next != 315 {
+		t.Errorf("the next rate is %v, want 315", next)
+	}
+}

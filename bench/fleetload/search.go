@@ -16,6 +16,8 @@ const (
 
 // Curve is the steps of one server in one form and round, in the order that they ran.
 type Curve struct {
+	hasOneBound bool // so questions do not decide a step
+
 	Server    string  `json:"server"`
 	Form      Form    `json:"form"`
 	Round     int     `json:"round"`
@@ -72,7 +74,7 @@ func (c *Curve) nextRate(from origin, hurried bool) float64 {
 	enough := precision
 	if hurried {
 		enough = roughPrecision
-	} else if c.Failed < commonRate/2 { // too few questions for more
+	} else if c.Failed < commonRate/2 && !c.hasOneBound { // too few questions for more
 		enough = precision * precision
 	}
 	switch {

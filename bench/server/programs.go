@@ -93,17 +93,31 @@ func Bun(script string) Program {
 }
 
 // NATS runs with a configuration of bench/rivals/peers.
-func NATS(config string) Program { return peer("nats-server", "--config", config, nil) }
+func NATS(config string) Program {
+	nats := peer("nats-server", "--config", config, nil)
+	return Program{command: func(ctx context.Context, s *Server) ([]string, []string, error) {
+		args, env, err := nats.command(ctx, s)
+		if s.Spec.Profiler {
+			args = append(args, "--profile", s.pprofPort)
+		}
+		return args, env, err
+	}}
+}
 
 // Centrifugo runs with a configuration of bench/rivals/peers.
 func Centrifugo(config string) Program {
 	// Centrifugo starts even without its file, so these settings do not depend on it.
 	return peer("centrifugo", "--config", config, func(s *Server) []string {
-		return []string{
+		env := []string{
 			"CENTRIFUGO_HTTP_SERVER_PORT=" + s.port, "CENTRIFUGO_HTTP_SERVER_ADDRESS=127.0.0.1",
 			"CENTRIFUGO_USAGE_STATS_DISABLED=true", fmt.Sprint("CENTRIFUGO_HTTP_SERVER_TLS_ENABLED=", s.Cert != ""),
 			"CENTRIFUGO_HTTP_SERVER_TLS_CERT_PEM=" + s.Cert, "CENTRIFUGO_HTTP_SERVER_TLS_KEY_PEM=" + s.key,
 		}
+		if s.Spec.Profiler {
+			env = append(env, "CENTRIFUGO_DEBUG_ENABLED=true", "CENTRIFUGO_HTTP_SERVER_TLS_EXTERNAL=true",
+				"CENTRIFUGO_HTTP_SERVER_INTERNAL_ADDRESS=127.0.0.1", "CENTRIFUGO_HTTP_SERVER_INTERNAL_PORT="+s.pprofPort)
+		}
+		return env
 	})
 }
 

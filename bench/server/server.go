@@ -40,6 +40,9 @@ type Spec struct {
 	Env     []string // as NAME=value
 	Pinned  []string // as Env, for the settings under comparison: Options.Env cannot override them
 
+	// Profiler makes NATS or Centrifugo serve pprof, as a relay always does.
+	Profiler bool
+
 	// Distance replaces each part of Options.Distance that it sets.
 	Distance Distance
 
@@ -55,16 +58,17 @@ type Server struct {
 	Dir  string // temporary, removed by Close
 	Cert string // the file with its certificate, "" without TLS
 
-	options  *Options
-	distance Distance
-	key      string
-	port     string
-	tls      *tls.Config
-	args     []string
-	env      []string
-	beside   []*Server      // are closed with it
-	counted  []*Server      // those whose CPU time and memory count as its own
-	closers  []func() error // of its proxies and links
+	options   *Options
+	distance  Distance
+	key       string
+	port      string
+	pprofPort string
+	tls       *tls.Config
+	args      []string
+	env       []string
+	beside    []*Server      // are closed with it
+	counted   []*Server      // those whose CPU time and memory count as its own
+	closers   []func() error // of its proxies and links
 }
 
 // Start runs a server and waits until it accepts connections. The caller must close it.
@@ -126,11 +130,13 @@ func (s *Server) start(ctx context.Context) (err error) {
 func (s *Server) chooseAddresses() (err error) {
 	s.port, err = freePort()
 	s.Addr = "127.0.0.1:" + s.port
-	if err != nil || !s.Spec.Program.isRelay {
-		return err
+	isRelay := s.Spec.Program.isRelay
+	if err == nil && (isRelay || s.Spec.Profiler) {
+		s.pprofPort, err = freePort()
 	}
-	admin, err := freePort()
-	s.Admin = "127.0.0.1:" + admin
+	if isRelay {
+		s.Admin = "127.0.0.1:" + s.pprofPort
+	}
 	return err
 }
 
@@ -148,6 +154,8 @@ func (s *Server) StartAgain(ctx context.Context) error {
 	// A relay may open its admin listener after its other ports.
 	if s.Admin != "" && s.Setting("SLUICE_ADMIN") == s.Admin {
 		err = p.AwaitListener(ctx, "tcp", s.Admin)
+	} else if s.Admin == "" && s.Spec.Profiler {
+		err = p.AwaitListener(ctx, "tcp", "127.0.0.1:"+s.pprofPort)
 	}
 	network, addr := "tcp", s.Addr
 	if socket, found := strings.CutPrefix(s.Setting("AEP_HOST"), "unix:"); found {

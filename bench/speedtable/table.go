@@ -35,6 +35,8 @@ type Table struct {
 	Only  []string // names of loads and of servers; without any of a kind, all run
 	Fleet fleetload.Fleet
 
+	HasOtherSettings bool // the caller overrides some of the relay's
+
 	hold     time.Duration // for which a rate must hold
 	audience fleetload.Audience
 	users    usersload.Users
@@ -67,6 +69,9 @@ func (t Table) Benchmark() (b runner.Benchmark, err error) {
 	}
 	t.audience.Consumers = min(t.Fleet.Consumers, fleetload.StandardConsumers)
 	b.Layout = t.layout()
+	if t.HasOtherSettings {
+		b.Method += "\n\n**In this run, `--env` has changed the relay's settings.**"
+	}
 	servers := t.selected(serverNames)
 	for _, name := range t.selected(loadNames) {
 		l, err := t.load(name)
@@ -114,14 +119,15 @@ func (t Table) load(name string) (runner.Load, error) {
 	return b.Loads[0], nil
 }
 
-const method = `Sluice has the settings that "sluice init" writes, and syncs each event to disk before it delivers it. All servers have TLS, and share
-their cores with the client. No subscriber asks for a delay or for compression. Every delivery is checked, and timed from its scheduled send.
+const method = `Sluice has the settings that "sluice init" writes. So it syncs each event to disk before it delivers it, and under load its SLUICE_DELAY holds
+routine events back to send them together. The peers do neither. All servers have TLS, and share their cores with the client.
+No subscriber asks for a delay or for compression. Every delivery is checked, and timed from its scheduled send.
 
-- **one-event:** %[1]s subscribers connect. The growth of the server's resident memory is read after they have been idle for %[2]v.
-  They then all get %[3]d events of 600 bytes, %[4]g a second. The peak is the most memory at any time.
+- **one-event:** %[1]s subscribers connect, and are idle for %[2]v. Their memory is the growth of the server's heap and stacks, after a forced
+  garbage collection. They then all get %[3]d events of 600 bytes, %[4]g a second. The peak is the largest growth of its resident memory.
 - **fan-out:** agents in teams publish single events, and each event is confirmed. Each of %[5]s subscribers follows a session, a team or its questions.
 - **streams:** agents send single events of 300 bytes, each to two subscribers.
-- **quiet:** 100 events a second go to 10 subscribers. **deltas:** 100 sessions each send 100 events a second to two subscribers.
+- **quiet:** 100 events a second go to 10 subscribers. **deltas:** 100 streaming sessions each send 100 events a second to two subscribers.
 
 A rate counts if for %[6]v nothing is lost, and the p99 of all deliveries stays under the row's bound. A search in steps of %[7]v finds the
 first rate to try, which then goes down by a tenth until it holds. The notes list each rate that did not.
