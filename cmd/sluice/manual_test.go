@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,7 +34,8 @@ func TestManual(t *testing.T) {
 func TestOnlyOneOfTheReadmesFleetsReadsTheEvent(t *testing.T) {
 	t.Parallel()
 	r := manual.NewRunner(t)
-	r.RunAll(manual.Examples(manual.Page(t, "../README.md")))
+	examples := manual.Examples(manual.Page(t, "../README.md"))
+	r.RunAll(slices.DeleteFunc(examples, func(e manual.Example) bool { return e.Heading != "In my platform" }))
 	acme, globex, _ := strings.Cut(r.Read(r.Last), ": replay-complete")
 	if !strings.Contains(acme, `data: {"aep":"0.1","id":"demo-0",`) {
 		t.Errorf("the publisher's fleet lacks the event:\n%s", acme)
