@@ -80,6 +80,24 @@ func BenchmarkScanEvent(b *testing.B) {
 	}
 }
 
+// BenchmarkLongText is the example in profiles/README.md.
+func BenchmarkLongText(b *testing.B) {
+	text := []byte(`{"aep":"0.1","id":"1","type":"x.demo.message.text","time":"2026-07-03T10:15:03Z",` +
+		`"source":"urn:a","agent":"a","session":"s","seq":2,"data":{"text":"` +
+		strings.Repeat(`Проверка прошла успешно за 3 секунды.\n`, 1000) + `"}}`)
+	var s Scanner
+	b.ReportAllocs()
+	b.SetBytes(int64(len(text)))
+	for b.Loop() {
+		if err := s.Scan(text); err != nil {
+			b.Fatal(err)
+		}
+		if _, err := s.Event(); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
 func BenchmarkLookup(b *testing.B) {
 	var s Scanner
 	if err := s.Scan(benchTexts()[1].text); err != nil {
