@@ -49,7 +49,7 @@ type loopPlan struct {
 // planLoops plans the loops for procs processors, which can keep usable cores busy (R1902).
 //
 // A history's writer and follower need a core, and a loop on that core competes with them: on two
-// cores, a second loop takes a tenth more CPU time under teams, and up to a quarter under streams.
+// cores, a second loop takes a tenth more CPU time under fan-out, and up to a quarter under streams.
 // But an event's latency is the time to write it to all its subscribers, and with 19,000 a second
 // loop takes a third or more off that. So that core has a spare loop, for a large audience.
 //

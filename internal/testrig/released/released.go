@@ -24,6 +24,7 @@ const (
 	V140 = "f261867998d3fcb0c79a613d6ef95aab715464ab"
 	V150 = "08bf0a273001195e1622f07a1acf7206761928a9"
 	V160 = "ad1ef1070b7ae9c3880c65b81c9a1ceefa3bb2d6"
+	V170 = "55e4655463deefd21043c04b6a4b0ce96204ab2b"
 )
 
 // marker is in the names of the tests that "make test" skips.
