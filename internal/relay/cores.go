@@ -39,6 +39,17 @@ func raiseMaxProcs() {
 // have equal parts of those, so a burst opens the spare loop before the others have used up theirs.
 const spareShare = 4000
 
+// handshakeBytes is the room for one unfinished TLS handshake (R943).
+const handshakeBytes = 28 << 10
+
+// fitSpareShare lowers spareShare if a memory limit leaves room for fewer TLS handshakes.
+func fitSpareShare(cfg config.Config) int {
+	if !cfg.TLS.Enabled() {
+		return spareShare
+	}
+	return int(cfg.Memory.Fit(spareShare*handshakeBytes) / handshakeBytes)
+}
+
 // loopPlan says how the event loops use the cores. It is decided once, at the start.
 type loopPlan struct {
 	loops     int
@@ -68,7 +79,7 @@ func planLoops(cfg config.Config, procs int, usable float64) loopPlan {
 	case committer.Delays() && (committer.HasMinDelay() || !haveOwnCores(plan.loops)):
 		plan.loops = boundLoops(procs - 1)
 	default:
-		plan.spareFrom = spareShare / plan.loops
+		plan.spareFrom = fitSpareShare(cfg) / plan.loops
 	}
 	plan.ownCores = haveOwnCores(plan.loops)
 	return plan

@@ -40,7 +40,7 @@ func TestStoresDoNotChangeTheNumberOfLoops(t *testing.T) {
 func TestTheLoopsFollowTheCoresAndTheSettings(t *testing.T) {
 	f := func(procs int, usable float64, want loopPlan, settings ...string) {
 		t.Helper()
-		env := map[string]string{}
+		env := map[string]string{"AEP_TOKEN": strings.Repeat("t", 40)}
 		for _, setting := range settings {
 			name, value, _ := strings.Cut(setting, "=")
 			env[name] = value
@@ -63,6 +63,12 @@ func TestTheLoopsFollowTheCoresAndTheSettings(t *testing.T) {
 	f(8, 8, loopPlan{loops: 8, spareFrom: 500, ownCores: true}, history, delay)
 	f(2, 2, loopPlan{loops: 1, ownCores: true}, history, delay, "SLUICE_LOOPS=1")
 	f(3, 2.5, loopPlan{loops: 2, ownCores: true}, history, delay)
+
+	// A small memory limit leaves room for fewer TLS handshakes, and each loop has only its part.
+	const tls, small = "SLUICE_DOMAIN=relay.example.com", "SLUICE_MEMORY_LIMIT=256MiB"
+	f(2, 2, loopPlan{loops: 2, spareFrom: 585, ownCores: true}, history, delay, tls, small)
+	f(2, 2, loopPlan{loops: 2, spareFrom: 2000, ownCores: true}, history, delay, tls, "SLUICE_MEMORY_LIMIT=1GiB")
+	f(2, 2, loopPlan{loops: 2, spareFrom: 2000, ownCores: true}, history, delay, small)
 
 	// There are more loops than cores.
 	f(2, 2, loopPlan{loops: 3}, history, delay, "SLUICE_LOOPS=3")
