@@ -39,6 +39,27 @@ func TestCursorFollowsTheCopiesForAllSubscriptions(t *testing.T) {
 	})
 }
 
+// Covers R835.
+func TestCompressedSocketGetsCursorsWithinABacklog(t *testing.T) {
+	t.Parallel()
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		cursor := r.PublishAs("blue", "b0")
+		ids := publishBacklog(r)
+		f := func(what string) {
+			t.Helper()
+			c := &aeptest.CursorClient{Wire: r.JoinCompressed("blue"), IsSocket: true}
+			c.Say(`{"type":"subscribe","id":"q","cursor":"` + cursor + `"}`)
+			wantCursorsWithin(t, what, c, ids, 1)
+			if got := len(c.Received()); got > 50<<10 {
+				t.Errorf("%s: %d bytes, so the backlog was not compressed", what, got)
+			}
+		}
+		f("from the window")
+		r.TurnWindow()
+		f("from the past")
+	})
+}
+
 // publishBacklog publishes about 100 KB in one request, and returns the events' IDs.
 func publishBacklog(r *aeptest.Rig) (ids []string) {
 	var events []string

@@ -1,7 +1,9 @@
 package aeptest
 
 import (
+	"compress/flate"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -80,6 +82,17 @@ func (r *Rig) JoinAs(name string, texts ...string) *Wire {
 	return w
 }
 
+// JoinCompressed is JoinAs for a client that offers permessage-deflate.
+func (r *Rig) JoinCompressed(name string) *Wire {
+	w := r.Dial()
+	w.inflates = true
+	options := relaytest.WSOptions{Headers: []string{"Sec-WebSocket-Extensions: permessage-deflate"}}
+	w.Send(relaytest.HandshakeRequest("x", "/socket?access_token=t-"+name, options))
+	w.Text()
+	w.Answers(HelloText)
+	return w
+}
+
 // JoinFromAddress is JoinAs for a client whose address allows burst events, and
 // one more each second.
 func (r *Rig) JoinFromAddress(name string, burst int) *Wire {
@@ -108,7 +121,7 @@ func (w *Wire) Frames() (all []string) {
 	w.Rig.T.Helper()
 	in := w.Received()
 	for w.read < len(in) {
-		reader := wsframe.Reader{Client: true, Limit: 64 << 20}
+		reader := wsframe.Reader{Client: true, Limit: 64 << 20, Deflate: w.inflates}
 		n, msg, err := reader.Feed(in[w.read:], &w.rest)
 		if err != nil {
 			w.Rig.T.Fatalf("frame from the relay: %v", err)
@@ -117,7 +130,7 @@ func (w *Wire) Frames() (all []string) {
 			break
 		}
 		w.read += n
-		payload := string(msg.Payload)
+		payload := w.payloadOf(msg)
 		switch msg.Op {
 		case wsframe.OpPing:
 			payload = strings.TrimSpace("ping " + payload)
@@ -129,6 +142,19 @@ func (w *Wire) Frames() (all []string) {
 		all = append(all, payload)
 	}
 	return all
+}
+
+func (w *Wire) payloadOf(msg wsframe.Message) string {
+	if !msg.Compressed {
+		return string(msg.Payload)
+	}
+	const end = "\x00\x00\xff\xff" + "\x01\x00\x00\xff\xff" // RFC 7692 section 7.2.2, and a final block
+	plain, err := io.ReadAll(flate.NewReaderDict(strings.NewReader(string(msg.Payload)+end), w.inflated))
+	if err != nil {
+		w.Rig.T.Fatalf("compressed frame from the relay: %v", err)
+	}
+	w.inflated = append(w.inflated, plain...)
+	return string(plain)
 }
 
 // Answers sends the texts and returns the unread frames, one per line.

@@ -15,6 +15,9 @@ type Wire struct {
 	Rig  *Rig
 	read int
 	rest wsframe.Scratch
+
+	inflates bool   // it has offered compression
+	inflated []byte // later messages may refer to this text
 }
 
 // addressed is a simulated socket with an address, which rate limits need.
