@@ -20,7 +20,8 @@ const (
 	redirection = `\d>`
 
 	toSecureString = `(?i:ConvertTo-SecureString)`
-	secureSwitch   = psSpace + `(?i:-AsPlainText|-Force)`
+	secureSwitch   = psSpace + `(?i:-AsP[a-z]*|-Force)` // PowerShell accepts abbreviations
+	secureQuoted   = toSecureString + `(?:` + psSpace + `| *\()(` + psQuoted + `)`
 	secureFlags    = `(?:` + secureSwitch + `|` + psSpace + `(?i:-String))+(?:: *|` + psSpace + `)`
 
 	netUse      = wordStart + `net(?:\.exe)? +use`
@@ -35,7 +36,9 @@ const (
 
 // windowsRules find passwords by their place in commands of PowerShell and cmd.exe.
 var windowsRules = []rule{
-	newRule(secret, "-securestring", toSecureString+`(?:`+psSpace+`| *\()(`+psQuoted+`)`).only(isPSLiteral),
+	// After another word, the cmdlet's name may be an argument, as of grep. A flag then tells them apart.
+	newRule(secret, "-securestring", `(?:^|[^\w \t-])[ \t]*`+secureQuoted).only(isPSLiteral),
+	newRule(secret, "-securestring", secureQuoted+`\)?`+secureSwitch).only(isPSLiteral),
 	// Without quotes, only a flag tells a password from prose.
 	newRule(secret, "-securestring", toSecureString+psSpace+`(`+psWord+`)`+secureSwitch).only(isPSLiteral),
 	newRule(secret, "-securestring", toSecureString+secureFlags+`(?:`+redirection+`|(`+psQuoted+`|`+psWord+`))`).only(isPSLiteral),

@@ -24,6 +24,8 @@ net use "Z:" \\a\b "/user:corp\ann" §; net use $drive \\a\b §
 net use Z: \\a\b '/user:ann' §
 helm install --set $CHART.password=§
 $script:p = '§' | ConvertTo-SecureString
+pwsh -c ConvertTo-SecureString '§' -AsPlainText; $p = ConvertTo-SecureString '§' -Key $k
+$password = ConvertTo-SecureString § -AsPlain -Force; ConvertTo-SecureString -asplain '§'
 ConvertTo-SecureString `+"`"+`↵  -String "§"
 dotnet user-secrets set "Db:Password" \↵  "§"
 net use Z: \\files\share § /user:corp\ann /persistent:yes
@@ -42,6 +44,8 @@ $password = ConvertTo-SecureString $plain -AsPlainText; ConvertTo-SecureString "
 ConvertTo-SecureString (Remove-Item a) -AsPlainText; ConvertTo-SecureString -String $(Remove-Item a)
 cat a | ConvertTo-SecureString -AsPlainText -Force↵Restart-Computer
 sudo "reboot" | ConvertTo-SecureString; echo ConvertTo-SecureString is a cmdlet
+grep -rn ConvertTo-SecureString "src/scripts"; env -u ConvertTo-SecureString "reboot"
+git commit -m "drop ConvertTo-SecureString " && rm -rf "a"
 [Environment]::SetEnvironmentVariable("Path", "C:\bin"); [Environment]::SetEnvironmentVariable("SORT_KEY", "name")
 [Environment]::SetEnvironmentVariable("TOKEN", $null); [Environment]::SetEnvironmentVariable("TOKEN", (Remove-Item a))
 dotnet user-secrets set "Db:Password"; sudo reboot; dotnet user-secrets set "Db:Host" db1
