@@ -85,7 +85,7 @@ func (m Serial) Benchmark() (b runner.Benchmark, _ error) {
 	}
 
 	shape := m.shape()
-	note := fmt.Sprintf("%d agents publish %.0f events a second. Every filter of the teams is held, by only %d consumers with a delay of %v.",
+	note := fmt.Sprintf("%d agents publish %.0f events a second. Every filter of the fan-out is held, by only %d consumers with a delay of %v.",
 		shape.Agents, m.Rate, shape.consumers(), delay)
 	add("memory", note, runner.Load{Name: serialInMemory, Servers: []server.Spec{serialRelay(shape)}, Open: m.inMemory})
 	for _, s := range []saturation{

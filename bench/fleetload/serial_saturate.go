@@ -46,7 +46,7 @@ type saturation struct {
 func (s saturation) setting() string { return "SLUICE_HISTORY=" + units.FormatSize(s.historyBytes) }
 
 func (s saturation) note() string {
-	return fmt.Sprintf("With %s, synced, %d sessions in %d fleets publish the teams' events in random order, as fast as the relay acknowledges them. "+
+	return fmt.Sprintf("With %s, synced, %d sessions in %d fleets publish the fan-out's events in random order, as fast as the relay acknowledges them. "+
 		"There are no consumers, and the publishers run on the same machine.", s.setting(), s.shape.Agents, s.shape.Teams)
 }
 

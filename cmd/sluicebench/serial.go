@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/bench/runner"
 )
 
-const serialHelp = `Profiles the relay in memory under the teams' events and subscriptions, and adds up
+const serialHelp = `Profiles the relay in memory under the fan-out's events and subscriptions, and adds up
 the CPU time of an event under each lock that every event takes. The longest of these
 limits a node with many cores. Then saturates a relay that has a history, and counts
 the events that it stores. The loads are:
