@@ -38,7 +38,7 @@ const (
 var windowsRules = []rule{
 	// After another word, the cmdlet's name may be an argument, as of grep. A flag then tells them apart.
 	newRule(secret, "-securestring", `(?:^|[^\w \t-])[ \t]*`+secureQuoted).only(isPSLiteral),
-	newRule(secret, "-securestring", secureQuoted+`\)?`+secureSwitch).only(isPSLiteral),
+	newRule(secret, "-securestring", secureQuoted+`\)?`+psSpace+`(?i:-AsP|-Force|-Key|-SecureKey|-Error)`).only(isPSLiteral),
 	// Without quotes, only a flag tells a password from prose.
 	newRule(secret, "-securestring", toSecureString+psSpace+`(`+psWord+`)`+secureSwitch).only(isPSLiteral),
 	newRule(secret, "-securestring", toSecureString+secureFlags+`(?:`+redirection+`|(`+psQuoted+`|`+psWord+`))`).only(isPSLiteral),

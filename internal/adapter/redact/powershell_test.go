@@ -24,6 +24,7 @@ net use "Z:" \\a\b "/user:corp\ann" §; net use $drive \\a\b §
 net use Z: \\a\b '/user:ann' §
 helm install --set $CHART.password=§
 $script:p = '§' | ConvertTo-SecureString
+return ConvertTo-SecureString '§' -ErrorAction Stop -AsPlainText; return ConvertTo-SecureString '§' -Key $k
 pwsh -c ConvertTo-SecureString '§' -AsPlainText; $p = ConvertTo-SecureString '§' -Key $k
 $password = ConvertTo-SecureString § -AsPlain -Force; ConvertTo-SecureString -asplain '§'
 ConvertTo-SecureString `+"`"+`↵  -String "§"
