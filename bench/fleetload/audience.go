@@ -8,6 +8,9 @@ import (
 	"github.com/sluice-relay/sluice/bench/runner"
 )
 
+// InUsePerConnection is the memory of an idle connection, as server.Server.BytesInUse counts it.
+var InUsePerConnection = results.Measure{Name: "in use per idle connection", Unit: results.Bytes}
+
 var peakPerConnection = results.Measure{Name: "resident peak per connection", Unit: results.Bytes}
 
 // Audience is a [Headline] of one size on the relay, NATS and Centrifugo, which also measures the
@@ -62,7 +65,7 @@ func (a Audience) play(ctx context.Context, t *runner.Trial, d dialect) error {
 	if err != nil {
 		return err
 	}
-	t.Record(a.Name, results.MemoryPerConnection.Of(perConnection(idle-empty)))
+	t.Record(a.Name, InUsePerConnection.Of(perConnection(idle-empty)))
 	return t.Measure(a.Name, func() ([]results.Value, error) {
 		values, err := all.measure(ctx, a.Events, a.Rate)
 		if err != nil {
