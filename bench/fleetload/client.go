@@ -48,7 +48,7 @@ type order struct {
 	Settle        time.Duration
 	Drain         time.Duration
 	Linger        time.Duration
-	Bound         time.Duration // if set, the step ends once its p99 can no longer be under it
+	Bound         time.Duration // as in load.Script
 	Profile       string        // file for a CPU profile of the first process, "" for none
 }
 
@@ -170,7 +170,6 @@ func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) 
 	script := load.Script{First: o.First, Events: make([]load.Cue, o.Events), Rate: o.Rate, Start: o.Start, Settle: o.Settle, Drain: o.Drain}
 	script.Linger = o.Linger
 	script.Bound = o.Bound
-	script.LateShare = 0.01 * float64(s.Of) // a hundredth of the deliveries to all processes
 	script.Gather = o.AskEvery != 0         // an overload of the server may be one of the client too
 	e.askEvery = o.AskEvery
 	for i := range script.Events {

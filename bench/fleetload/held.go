@@ -118,10 +118,12 @@ func (h Held) hold(ctx context.Context, s *stage, rate float64) (Point, error) {
 // failure says why a step under one bound was not sustained.
 func (p Point) failure() string {
 	cause := "the p99 was " + millis(p.All.P99)
-	if p.gaveUp > 0 && p.ConnsLost == 0 {
-		cause = fmt.Sprintf("too many deliveries were late after %.0f s", p.gaveUp.Seconds())
-	} else if !p.complete() {
+	if !p.complete() {
 		cause = p.faults()
 	}
-	return fmt.Sprintf("%s; median %s, slowest %s, the client's lag %s", cause, millis(p.All.P50), millis(p.All.Max), millis(p.ClientLag))
+	if p.gaveUp > 0 {
+		cause += fmt.Sprintf(" after %.0f s", p.gaveUp.Seconds())
+	}
+	return fmt.Sprintf("%s; median %s, slowest %s; cores: server %.2f, client %.2f (lag %s)",
+		cause, millis(p.All.P50), millis(p.All.Max), p.ServerCores, p.ClientCores, millis(p.ClientLag))
 }

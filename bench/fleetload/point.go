@@ -107,7 +107,7 @@ func (p Point) complete() bool { return p.Missing+p.Unanswered+p.ConnsLost+p.wro
 
 func (p Point) sustained() bool {
 	if p.bound > 0 {
-		return p.complete() && p.All.P99 < p.bound
+		return p.complete() && p.gaveUp == 0 && p.All.P99 < p.bound
 	}
 	return p.complete() && p.Routine.P99 < p.form.routineLimit() && max(p.Questions.P99, p.SecondFleet.P99) < questionLimit
 }
@@ -123,9 +123,6 @@ func (p Point) clientBound() bool {
 
 // String returns a line of progress.
 func (p Point) String() string {
-	if p.gaveUp > 0 {
-		return fmt.Sprintf("%6.0f/s: given up", p.Rate)
-	}
 	latencies := "routine " + millis(p.Routine.P99)
 	if p.bound > 0 {
 		latencies = "all " + millis(p.All.P99)

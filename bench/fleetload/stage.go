@@ -63,7 +63,7 @@ type offer struct {
 	rate      float64
 	length    time.Duration
 	searching bool
-	mayGiveUp bool // once it can no longer keep Held.Bound; it is then incomplete
+	mayGiveUp bool // once it can no longer keep Held.Bound
 
 	// askEvery is 0 for the usual events. In an overload, one event in that many is
 	// a quiet agent's question.
@@ -224,7 +224,7 @@ func (s *stage) play(ctx context.Context, of offer, measured bool) (Point, error
 	case of.searching && s.shape.Streams:
 		o.Drain = streamDrain
 	}
-	if of.mayGiveUp {
+	if of.mayGiveUp && len(s.clients) == 1 { // several could not agree on where to stop
 		o.Bound = s.held.Bound
 	}
 	second, err := s.secondFleet(length)
@@ -250,6 +250,7 @@ func (s *stage) play(ctx context.Context, of offer, measured bool) (Point, error
 		return Point{}, errors.Join(ctx.Err(), err)
 	}
 	serverAfter, clientAfter := s.cpu()
+	length = cmp.Or(t.GaveUp, length)
 	p := pointOf(rate, length, t)
 	p.form = s.form
 	if s.held != nil {

@@ -184,7 +184,7 @@ func TestHistogramSurvivesEncoding(t *testing.T) {
 }
 
 func TestCrowdGivesUpOnceTooManyDeliveriesAreLate(t *testing.T) {
-	f := func(bound time.Duration, share float64, want bool) {
+	f := func(planned int, wantGaveUp time.Duration) {
 		t.Helper()
 		h := newHub(t)
 		h.publish = func(mark, _ int, _ []byte) { h.consumers[0].send(event(mark)) }
@@ -196,17 +196,15 @@ func TestCrowdGivesUpOnceTooManyDeliveriesAreLate(t *testing.T) {
 		}
 		defer w.Close()
 		s := crowdScript()
-		s.Events = make([]Cue, 4)
+		s.Events = make([]Cue, planned)
 		s.Rate = 1 / time.Hour.Seconds()
-		s.Start = s.Start.Add(-3 * time.Hour) // so the events are 3, 2, 1 and 0 hours late
-		s.Bound = bound
-		s.LateShare = share
+		s.Start = s.Start.Add(-3 * time.Hour) // so four events are due, and two of them are late
+		s.Bound = 90 * time.Minute
 		got, err := w.Play(t.Context(), s)
-		if err != nil || (got.GaveUp > 0) != want {
-			t.Errorf("a share of %v beyond %v: %+v, %v", share, bound, got, err)
+		if err != nil || got.GaveUp.Round(time.Second) != wantGaveUp || got.Expected != 4 || got.Deliveries != 4 {
+			t.Errorf("%d planned events: %+v, %v", planned, got, err)
 		}
 	}
-	f(90*time.Minute, 0.25, true)
-	f(90*time.Minute, 0.5, false)
-	f(0, 0, false)
+	f(199, 4*time.Hour)
+	f(4, 0)
 }

@@ -45,10 +45,9 @@ type Script struct {
 	// Linger is how long after the last event the crowd reads in any case.
 	Linger time.Duration
 
-	// With a Bound, the crowd gives up once more than LateShare of all the deliveries that it
-	// expects have taken that long or longer. It can then play no other script.
-	Bound     time.Duration
-	LateShare float64
+	// With a Bound, the crowd stops publishing once the p99 of the whole script can no longer be
+	// under it, and awaits only what it has published. Only a crowd of one process may have one.
+	Bound time.Duration
 
 	// Settle is how long after Start the count of Tally.Steady begins.
 	Settle time.Duration
@@ -80,7 +79,7 @@ type Tally struct {
 	Unread               int64 // deliveries that were only counted; they have no latency
 	Unanswered           int64 // pings
 
-	GaveUp time.Duration // after Script.Start, or 0 if it did not
+	GaveUp time.Duration // how long it had published when Script.Bound stopped it, or 0
 
 	// Steady are the deliveries that arrived from Script.Settle until the script's
 	// events were all due. A backlog that arrives later is not among them.
@@ -144,9 +143,9 @@ func Mark(number int) uint32 { return uint32(number) * 0x9e3779b1 }
 func Unmark(mark int64) int { return int(uint32(mark) * 0x0e8b2f51) }
 
 // Play publishes this process's share of a script, and returns once its consumers
-// have all their events and its pings are answered, a connection is lost,
-// Script.Drain is over, or it gives up. The error is ErrLoad, or that of the
-// context or of epoll.
+// have all their events and its pings are answered, a connection is lost, or
+// Script.Drain is over. The error is ErrLoad, or that of the context or of
+// epoll.
 func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 	expected, err := w.expected(&s)
 	if err != nil {
@@ -174,9 +173,11 @@ func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 		if err := w.turn(); err != nil {
 			return nil, err
 		}
-		if s.Bound > 0 && float64(w.late) > s.LateShare*float64(t.Expected) {
-			t.GaveUp = time.Duration(now() - w.base)
-			break
+		if s.Bound > 0 && w.next < len(s.Events) && 100*w.late > t.Expected {
+			s.Events = s.Events[:w.next]
+			t.Expected, _ = w.expected(&s) // the whole script has passed this check
+			t.GaveUp = time.Duration(float64(w.next) * w.interval)
+			end = w.base + int64(t.GaveUp)
 		}
 	}
 	w.countSegments()
