@@ -32,7 +32,7 @@ var (
 	StandardAge = Age{
 		Bytes: 128 << 20, Window: 10 * time.Second,
 		Streams: Fleet{Consumers: StandardConsumers, Rounds: 2, Step: Standard.Step},
-		Buffers: Buffers{Bytes: 1 << 30, Rate: 30_000, Step: 8 * time.Second, Rounds: 3},
+		Buffers: Buffers{Bytes: 1 << 30, Rate: firstStreamRate, Step: 8 * time.Second, Rounds: 3},
 	}
 	QuickAge = Age{
 		Bytes: 2 << 20, Window: 200 * time.Millisecond,

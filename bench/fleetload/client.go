@@ -170,7 +170,7 @@ func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) 
 	script := load.Script{First: o.First, Events: make([]load.Cue, o.Events), Rate: o.Rate, Start: o.Start, Settle: o.Settle, Drain: o.Drain}
 	script.Linger = o.Linger
 	script.Bound = o.Bound
-	script.Gather = o.AskEvery != 0         // an overload of the server may be one of the client too
+	script.Gather = o.AskEvery != 0 // an overload of the server may be one of the client too
 	e.askEvery = o.AskEvery
 	for i := range script.Events {
 		script.Events[i], _, _ = e.draw(o.First + i)
