@@ -46,7 +46,8 @@ type Script struct {
 	Linger time.Duration
 
 	// With a Bound, the crowd stops publishing once the p99 of the whole script can no longer be
-	// under it, and awaits only what it has published. Only a crowd of one process may have one.
+	// under it, and awaits only what it has published. Such a crowd must be the only process, and
+	// must read every delivery instead of counting it.
 	Bound time.Duration
 
 	// Settle is how long after Start the count of Tally.Steady begins.
