@@ -65,9 +65,10 @@ func TestTheLoopsFollowTheCoresAndTheSettings(t *testing.T) {
 	f(3, 2.5, loopPlan{loops: 2, ownCores: true}, history, delay)
 
 	// A small memory limit leaves room for fewer TLS handshakes, and each loop has only its part.
+	const authority = "SLUICE_ACME_DIRECTORY=https://127.0.0.1:1"
 	const tls, small = "SLUICE_DOMAIN=relay.example.com", "SLUICE_MEMORY_LIMIT=256MiB"
-	f(2, 2, loopPlan{loops: 2, spareFrom: 585, ownCores: true}, history, delay, tls, small)
-	f(2, 2, loopPlan{loops: 2, spareFrom: 2000, ownCores: true}, history, delay, tls, "SLUICE_MEMORY_LIMIT=1GiB")
+	f(2, 2, loopPlan{loops: 2, spareFrom: 585, ownCores: true}, history, delay, tls, authority, small)
+	f(2, 2, loopPlan{loops: 2, spareFrom: 2000, ownCores: true}, history, delay, tls, authority, "SLUICE_MEMORY_LIMIT=1GiB")
 	f(2, 2, loopPlan{loops: 2, spareFrom: 2000, ownCores: true}, history, delay, small)
 
 	// There are more loops than cores.
