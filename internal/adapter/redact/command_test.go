@@ -35,8 +35,9 @@ func checkHidden(t *testing.T, value, commands string) {
 	}
 }
 
-// weakPassword has nothing but its name or place to be recognized by.
-func weakPassword() string { return strings.Repeat(strings.ToLower(rand.Text()[:1]), 2) + "word" }
+// weakPassword has nothing but its name or place to be recognized by. The Qs keep it
+// from being a part of a command's own words, such as "password".
+func weakPassword() string { return "qq" + strings.ToLower(rand.Text()[:1]) + "ord" }
 
 // R1432
 func TestSecretsAreFoundByName(t *testing.T) {
