@@ -18,6 +18,10 @@ const (
 	anySpace = `(?:` + psSpace + `| \\\n)+`
 	// redirection starts like a word.
 	redirection = `\d>`
+	// psCommandStart precedes a command's name. A backslash follows the name of its module.
+	psCommandStart = `(?:^|[\n;=({|&\\]|\b(?i:return) )[ \t]*`
+	// psOtherFlags skips flags and their plain values, such as "-ErrorAction Stop".
+	psOtherFlags = `(?:` + psSpace + `-\w+(?:[ :]\w+)?)*?`
 
 	toSecureString = `(?i:ConvertTo-SecureString)`
 	secureSwitch   = psSpace + `(?i:-AsP[a-z]*|-Force)` // PowerShell accepts abbreviations
@@ -37,8 +41,8 @@ const (
 // windowsRules find passwords by their place in commands of PowerShell and cmd.exe.
 var windowsRules = []rule{
 	// After another word, the cmdlet's name may be an argument, as of grep. A flag then tells them apart.
-	newRule(secret, "-securestring", `(?:^|[^\w \t-])[ \t]*`+secureQuoted).only(isPSLiteral),
-	newRule(secret, "-securestring", secureQuoted+`\)?`+psSpace+`(?i:-AsP|-Force|-Key|-SecureKey|-Error)`).only(isPSLiteral),
+	newRule(secret, "-securestring", psCommandStart+secureQuoted).only(isPSLiteral),
+	newRule(secret, "-securestring", secureQuoted+`\)?`+psOtherFlags+psSpace+`(?i:-AsP|-Force|-Key|-SecureKey)`).only(isPSLiteral),
 	// Without quotes, only a flag tells a password from prose.
 	newRule(secret, "-securestring", toSecureString+psSpace+`(`+psWord+`)`+secureSwitch).only(isPSLiteral),
 	newRule(secret, "-securestring", toSecureString+secureFlags+`(?:`+redirection+`|(`+psQuoted+`|`+psWord+`))`).only(isPSLiteral),

@@ -25,6 +25,8 @@ net use Z: \\a\b '/user:ann' §
 helm install --set $CHART.password=§
 $script:p = '§' | ConvertTo-SecureString
 return ConvertTo-SecureString '§' -ErrorAction Stop -AsPlainText; return ConvertTo-SecureString '§' -Key $k
+return ConvertTo-SecureString '§' -Verbose -AsPlainText; return ConvertTo-SecureString '§' -As -F
+pwsh -c ConvertTo-SecureString '§' -ea Stop -Verbose -AsPlainText
 pwsh -c ConvertTo-SecureString '§' -AsPlainText; $p = ConvertTo-SecureString '§' -Key $k
 $password = ConvertTo-SecureString § -AsPlain -Force; ConvertTo-SecureString -asplain '§'
 ConvertTo-SecureString `+"`"+`↵  -String "§"
@@ -46,7 +48,10 @@ ConvertTo-SecureString (Remove-Item a) -AsPlainText; ConvertTo-SecureString -Str
 cat a | ConvertTo-SecureString -AsPlainText -Force↵Restart-Computer
 sudo "reboot" | ConvertTo-SecureString; echo ConvertTo-SecureString is a cmdlet
 grep -rn ConvertTo-SecureString "src/scripts"; env -u ConvertTo-SecureString "reboot"
+rg -g '*.ps1' ConvertTo-SecureString "src/scripts"; grep --include=* ConvertTo-SecureString "src"
+Select-String ConvertTo-SecureString "a.ps1" -ErrorAction Stop
 git commit -m "drop ConvertTo-SecureString " && rm -rf "a"
+git commit -m "fix: ConvertTo-SecureString " && rm -rf "a"
 [Environment]::SetEnvironmentVariable("Path", "C:\bin"); [Environment]::SetEnvironmentVariable("SORT_KEY", "name")
 [Environment]::SetEnvironmentVariable("TOKEN", $null); [Environment]::SetEnvironmentVariable("TOKEN", (Remove-Item a))
 dotnet user-secrets set "Db:Password"; sudo reboot; dotnet user-secrets set "Db:Host" db1
