@@ -124,6 +124,9 @@ func (p Point) failure() string {
 	if p.gaveUp > 0 {
 		cause += fmt.Sprintf(" after %.0f s", p.gaveUp.Seconds())
 	}
+	if p.disturbed() {
+		cause += fmt.Sprintf(", while the hypervisor took %.0f %% of the time", 100*p.Stolen)
+	}
 	return fmt.Sprintf("%s; median %s, slowest %s; cores: server %.2f, client %.2f (lag %s)",
 		cause, millis(p.All.P50), millis(p.All.Max), p.ServerCores, p.ClientCores, millis(p.ClientLag))
 }

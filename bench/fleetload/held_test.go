@@ -78,3 +78,12 @@ func TestOneBoundIsSearchedAsFinelyAtALowRate(t *testing.T) {
 		t.Errorf("the next rate is %v, want 315", next)
 	}
 }
+
+func TestAFailedRateNamesTheTimeThatTheHypervisorTook(t *testing.T) {
+	if got := (Point{Stolen: 0.45}).failure(); !strings.Contains(got, "the hypervisor took 45 %") {
+		t.Errorf("a disturbed step failed with %q", got)
+	}
+	if got := (Point{Stolen: 0.01}).failure(); strings.Contains(got, "hypervisor") {
+		t.Errorf("an undisturbed step failed with %q", got)
+	}
+}
