@@ -39,7 +39,8 @@ func raiseMaxProcs() {
 // have equal parts of those, so a burst opens the spare loop before the others have used up theirs.
 const spareShare = 4000
 
-// handshakeBytes is the room for one unfinished TLS handshake (R943).
+// handshakeBytes is the room for one unfinished TLS handshake: a 4,096th of the 112 MiB that
+// looptls allows (R943).
 const handshakeBytes = 28 << 10
 
 // fitSpareShare lowers spareShare if a memory limit leaves room for fewer TLS handshakes.
