@@ -76,7 +76,7 @@ RETURN = bin/sluicebench return $(COMMON)
 RETURN_FLAGS ?=
 
 .PHONY: bench-return
-bench-return: build peers ## measure 10,000 readers that come back at once, beside NATS and Centrifugo (about 15 minutes)
+bench-return: build peers ## measure 10,000 subscribers that come back at once, beside NATS and Centrifugo (about 15 minutes)
 	$(RETURN) --rounds $(ROUNDS) $(RETURN_FLAGS)
 
 # These need no flags of their own.
