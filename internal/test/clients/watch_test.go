@@ -296,8 +296,9 @@ func TestASlowWatchGetsAllThatHasArrived(t *testing.T) {
 		relay <- []string{snapshot, snapshotEnd}
 		w.take(reading)
 
-		// A starved machine can pause any transfer, so one round of several must do.
-		const frames, rounds = 1000, 20
+		// The frames fill more than four reads of 64 KiB. A starved machine can pause any transfer,
+		// the more often the longer it is, so one round of many must do.
+		const frames, rounds = 500, 100
 		padding := strings.Repeat("x", 500)
 		for round := range rounds {
 			states := make([]string, frames)
@@ -311,7 +312,7 @@ func TestASlowWatchGetsAllThatHasArrived(t *testing.T) {
 			}
 			w.until(last)
 		}
-		t.Errorf("half a megabyte of rows never comes as one update")
+		t.Errorf("a quarter of a megabyte of rows never comes as one update")
 	})
 }
 
