@@ -136,12 +136,11 @@ export async function aLargeFleetIsSearchedInPlace() {
 	await page.locator("#past").waitFor({ state: "hidden" });
 
 	const lists = responsesTo(page, "sessions?since");
-	const bytes = async () => Buffer.concat(await Promise.all(lists.map((list) => list.body()))).length;
 	await search.fill("s499");
 	await awaitText(page, "1 of 501 sessions");
 	assert(await page.locator("#past").isHidden());
-	assert.equal(await bytes(), 0);
+	assert.equal(lists.length, 0);
 	await button(page, "Show earlier sessions").click();
 	await awaitText(page, "The relay holds no earlier sessions.");
-	assert((await bytes()) > 0);
+	assert(lists.length > 0);
 }
