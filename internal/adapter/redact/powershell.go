@@ -18,8 +18,10 @@ const (
 	anySpace = `(?:` + psSpace + `| \\\n)+`
 	// redirection starts like a word.
 	redirection = `\d>`
+	// psScriptStart is the quote that opens a value in JSON, or the script of "pwsh -c".
+	psScriptStart = `(?:":|(?i:(?:pwsh|powershell)(?:\.exe)?(?: +-\w+(?: \w+)?)*)) *\\?["']`
 	// psCommandStart precedes a command's name. A backslash follows the name of its module.
-	psCommandStart = `(?:^|[\n;=({|&\\]|\b(?i:return) )[ \t]*`
+	psCommandStart = `(?:^|[\n;=({|&\\]|` + psScriptStart + `)[ \t]*(?i:return +)?`
 	// psOtherFlags skips flags and their plain values, such as "-ErrorAction Stop".
 	psOtherFlags = `(?:` + psSpace + `-\w+(?:[ :]\w+)?)*?`
 

@@ -51,6 +51,7 @@ grep -rn ConvertTo-SecureString "src/scripts"; env -u ConvertTo-SecureString "re
 rg -g '*.ps1' ConvertTo-SecureString "src/scripts"; grep --include=* ConvertTo-SecureString "src"
 Select-String ConvertTo-SecureString "a.ps1" -ErrorAction Stop
 git commit -m "drop ConvertTo-SecureString " && rm -rf "a"
+git commit -m "return ConvertTo-SecureString " && rm -rf "a"
 git commit -m "fix: ConvertTo-SecureString " && rm -rf "a"
 [Environment]::SetEnvironmentVariable("Path", "C:\bin"); [Environment]::SetEnvironmentVariable("SORT_KEY", "name")
 [Environment]::SetEnvironmentVariable("TOKEN", $null); [Environment]::SetEnvironmentVariable("TOKEN", (Remove-Item a))
@@ -70,6 +71,8 @@ func TestWindowsCommandIsIncompleteIfHiddenTextMayRun(t *testing.T) {
 	value := weakPassword()
 	for _, line := range lines(`
 ConvertTo-SecureString "$(§)" -AsPlainText
+pwsh -NoProfile -c "ConvertTo-SecureString 'a;§' -Verbose:$false -AsPlainText"
+{"command":"ConvertTo-SecureString 'a;§'"}
 ConvertTo-SecureString 'it''s§' -AsPlainText
 ConvertTo-SecureString "a` + "`" + `"§" -AsPlainText
 "§" | ConvertTo-SecureString -AsPlainText
