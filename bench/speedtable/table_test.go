@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/bench/fleetload"
 	"github.com/sluice-relay/sluice/bench/runner"
@@ -97,5 +98,14 @@ func TestOnlySelectsLoadsAndServers(t *testing.T) {
 	table.Only = []string{"bun"}
 	if _, err := table.Benchmark(); !errors.Is(err, runner.ErrOptions) {
 		t.Errorf("an unknown name: %v", err)
+	}
+}
+
+func TestTheTableMeasuresForAsLongAsTheManualSays(t *testing.T) {
+	if got := Standard.hold; got != 30*time.Second {
+		t.Errorf("a rate must hold for %v, want 30s", got)
+	}
+	if got := Standard.audience.Events; got < 100 {
+		t.Errorf("the p99 rests on %d events, want at least 100", got)
 	}
 }
