@@ -13,6 +13,9 @@
 // owner that lacks memory calls Log.DropFrames. A withdrawn entry, such as one of a
 // deleted session, keeps its place in the window.
 //
+// The frames of a large entry are shared even after it has left the window, for as long as any
+// reader uses them. See LargeFrames, which serves other sources of large events too.
+//
 // Readers that are catching up share an inverted index (postings) for each block of a
 // Log, to skip the entries that do not match. See block.go and package postings.
 //
