@@ -73,8 +73,8 @@
 //
 // A subscription that starts at a cursor has a [Reader]. (In names such as SendPlace, "place"
 // means the reader's whole cursor.) The Reader supplies older events until it reaches the live
-// window: from the history, in background jobs (past_journal.go), or else from the session
-// buffers (past_memory.go). Lists of sessions read through the backend too (queries.go).
+// window: from the history, in background jobs (past_journal.go, page.go), or else from the
+// session buffers (past_memory.go). Lists of sessions read through the backend too (queries.go).
 //
 // # Recovery
 //

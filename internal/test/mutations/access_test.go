@@ -69,7 +69,7 @@ var accessMutations = map[string][]mutation{
 	"internal/aep/history/lookup.go": {
 		{"fleet of stored events", "«r.Fleet == l.fleet»", "true"},
 	},
-	"internal/aep/store/past_journal.go": {
+	"internal/aep/store/page.go": {
 		{"fleet of a page", "«!p.r.grant.Sees(rec.Fleet)»", "false"},
 		{"filter of a page", "«!p.r.filter.Match(ev)»", "false"},
 		{"ceiling of a page", "ev.HasData(), «p.r.ceiling»)", "aep.NoCeiling"},
