@@ -13,7 +13,9 @@ func codedGroup(t *testing.T, e *simloop.Engine, loop, members int, coding fanou
 	t.Helper()
 	for range members {
 		c := &modelConn{Conn: e.Connect("c", loop, simloop.Unlimited, false), coding: coding}
-		c.Member.SetCoding(coding)
+		if coding.Encoder != nil {
+			c.Member.SetCoding(coding)
+		}
 		c.Member.Subscribe(subscription(t, "a", "all"), fanout.Plan{All: true}, nil)
 		conns = append(conns, c)
 	}

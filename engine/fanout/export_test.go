@@ -26,16 +26,15 @@ func (m *Member) UnsentBatches() (all []*Batch) {
 // CopiedBytes returns the size of the frames that were copied into the batches of m's output.
 func (m *Member) CopiedBytes() (n int) {
 	for _, b := range m.UnsentBatches() {
-		n += len(b.buf)
+		if b.buf != nil || len(b.ends) > 0 { // or else the bytes are those of an entry
+			n += len(b.bytes)
+		}
 	}
 	return n
 }
 
 // Positions returns how many positions the group of m holds.
 func (m *Member) Positions() int { return len(m.group.last) }
-
-// Lagging returns how many members of m's group lag.
-func (m *Member) Lagging() int { return m.group.lagging }
 
 // OwnPositions returns how many positions m keeps for itself.
 func (m *Member) OwnPositions() int { return len(m.base) }

@@ -188,7 +188,6 @@ type Member struct {
 	replays   bool        // CatchUp: the first task has begun
 	queued    bool        // in catchUp.ready
 	waiting   bool        // in catchUp.waiting or catchUp.released
-	lags      bool        // Live: counted in group.lagging
 	selfPaced bool        // CatchUp: left its group because its queue was full; see switchToLog
 	watched   bool        // in slowConsumers.watched
 	place     int32       // Live: in group.members
@@ -307,21 +306,6 @@ func (m *Member) records() int {
 		return 0
 	}
 	return m.lag.queue.count
-}
-
-func (m *Member) setLagging(v bool) {
-	if m.lags == v || m.group == nil {
-		return
-	}
-	m.lags = v
-	if v {
-		m.group.lagging++
-	} else {
-		m.group.lagging--
-	}
-	if m.group.lagging == 0 {
-		m.group.recent = nil // those batches keep their events alive
-	}
 }
 
 // proceed schedules the member's next step. Call it after any change that may

@@ -42,6 +42,7 @@ var opKinds = []struct {
 	{5, "reply", (*run).reply},
 	{3, "urgent", (*run).urgent},
 	{12, "room", func(r *run, o op) { r.conn(o).Socket.Room(o.b % 400) }},
+	{2, "much room", func(r *run, o op) { r.conn(o).Socket.Room(o.b % (2 * stream.LargeFrameBytes)) }},
 	{2, "room all", func(r *run, o op) { r.conn(o).Socket.Room(simloop.Unlimited) }},
 	{3, "stall", func(r *run, o op) { r.conn(o).Socket.Stall() }},
 	{10, "poll", func(r *run, o op) { r.loop(o).Poll() }},
@@ -62,6 +63,7 @@ type shape struct {
 	first   int  // connections at the beginning
 	tagged  bool // several subscriptions a connection, told apart by form
 	fragile bool // selectors that panic, and events that make them
+	large   bool // some events are so large that batches refer to them
 
 	delays  []int // of subscriptions, in milliseconds
 	urgents int   // one event in so many is urgent
@@ -88,7 +90,7 @@ func newShape(rng *rand.Rand) shape {
 				HardBytes:   int64(soft * pick(1, 2, 4, 100)),
 				BatchBytes:  pick(50, 300, 1000, 128<<10),
 				LargeBytes:  pick(2, 40, 150, 16<<10),
-				LagBytes:    pick(50, 200, 1000, 16<<10),
+				LagBytes:    pick(50, 200, 1000, 0),
 				WindowBytes: pick(50, 200, 1000, 256<<10),
 				LookWrites:  pick(1, 1, 2, 32),
 				StallAfter:  time.Duration(pick(0, 5, 5, 5)) * time.Second,
@@ -113,6 +115,8 @@ func newShape(rng *rand.Rand) shape {
 
 		publishersWait: rng.IntN(2) == 0,
 		noisy:          rng.IntN(3) == 0,
+
+		large: rng.IntN(6) == 0,
 	}
 }
 
@@ -258,6 +262,9 @@ func (r *run) append(o op) {
 	default:
 		r.highest[i]++
 		ev.Seq.Seq = r.highest[i]
+	}
+	if r.large && o.d%16 == 5 {
+		ev.Bytes += stream.LargeFrameBytes - 50
 	}
 	if r.fragile && o.c%40 == 7 {
 		ev.Attrs = append(ev.Attrs, "boom=1")

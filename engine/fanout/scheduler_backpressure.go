@@ -204,10 +204,6 @@ func (sc *scheduler) openRemainder(p *unsentBatch, remainder []Record) {
 	next.inPieces = true
 	next.exempt = max(next.size-p.backlog(), 0) // the piece takes the exempt bytes first
 	p.exempt -= next.exempt
-	for i := range remainder { // renumber: numbers must rise, and the trailer of p may have taken one
-		remainder[i].n = g.n
-		g.n++
-	}
 	g.open = next
 	sc.unsent.insertAfter(p, next, byAge)
 	if p.noisyAt != 0 {

@@ -13,8 +13,8 @@ const stallChecks = 5
 
 // slowConsumers watches the members whose sockets are full, to tell one that reads slowly from
 // one that has stopped reading (is stalled). What happens to slow and to stalled members is in
-// slow_queue.go, and in slow_selfpaced.go for those that are self-paced (have left their group
-// and read the log by themselves). Owned by the loop.
+// slow_queue.go and slow_write.go, and in slow_selfpaced.go for those that are self-paced (have
+// left their group and read the log by themselves). Owned by the loop.
 //
 // Invariants:
 //
@@ -27,14 +27,17 @@ type slowConsumers struct {
 	// Immutable after construction.
 	lp         *loop.Loop
 	stallAfter time.Duration // Limits.StallAfter
+	// maxPieceBytes is the most that one write takes from a member's queue.
+	maxPieceBytes int
 
 	watched    memberList[progress]
 	checkTimer loop.Timer
 	lags       []*lag // free list
 }
 
-func (sl *slowConsumers) init(lp *loop.Loop, limits Limits) {
+func (sl *slowConsumers) init(lp *loop.Loop, limits Limits, maxPieceBytes int) {
 	sl.lp, sl.stallAfter = lp, limits.StallAfter
+	sl.maxPieceBytes = maxPieceBytes
 	sl.checkTimer.Fire = sl.planChecks
 }
 

@@ -3,7 +3,6 @@ package fanout_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
@@ -46,69 +45,6 @@ func event(session string, seq int64) *simloop.Event {
 	return &simloop.Event{
 		Session: session, Seq: stream.Sequence{Seq: seq}, Name: fmt.Sprint("n", seq),
 		Severity: simloop.Notice, Bytes: 100,
-	}
-}
-
-// TestLaggardsShareBatches: laggards that start at the same record are given
-// the same batch; one that starts elsewhere, and one for which something was
-// shed, are not.
-func TestLaggardsShareBatches(t *testing.T) {
-	e := simloop.New(simloop.Config{Limits: fanout.Limits{LagBytes: 250, SoftBytes: 700}})
-	var conns []*simloop.Conn
-	for i := range 5 {
-		c := e.Connect(fmt.Sprint("c", i), 0, 50, false)
-		c.Subscribe(subscription(t, "a", "all"), fanout.Plan{})
-		conns = append(conns, c)
-	}
-	settle(t, e)
-	conns[3].Socket.Room(100) // takes the first event whole, and lags from the second
-	for seq := range int64(8) {
-		ev := event("s1", seq)
-		if seq == 4 {
-			ev.Severity = simloop.Info
-			conns[4].Urgent(strings.Repeat("x", 400)) // over SOFT for it alone
-		}
-		e.Append(ev)
-		settle(t, e)
-	}
-	if n := e.Sets[0].Stats().Shed; n != 1 || conns[0].Member.Lagging() != 5 {
-		t.Fatalf("%d events were shed, want 1; %d members lag", n, conns[0].Member.Lagging())
-	}
-	for i, c := range conns {
-		c.Socket.Room(100) // the unsent part of the first event, and part of a batch
-		if i == 4 {
-			c.Socket.Room(len("[urgent ]") + 400)
-		}
-	}
-	settle(t, e)
-	batch := func(i int) *fanout.Batch { return conns[i].Member.UnsentBatches()[0] }
-	if batch(0) != batch(1) || batch(1) != batch(2) {
-		t.Error("laggards that stand at the same record have batches of their own")
-	}
-	if batch(3) == batch(0) {
-		t.Error("a laggard that stands elsewhere shares")
-	}
-	if batch(4) == batch(0) {
-		t.Error("a laggard for which something was shed shares")
-	}
-	conns[2].Unsubscribe("a")
-	if n := conns[0].Member.Lagging(); n != 4 {
-		t.Errorf("%d members lag after one of five has left", n)
-	}
-	for i, c := range conns {
-		c.Socket.Room(simloop.Unlimited)
-		settle(t, e)
-		got := slices.DeleteFunc(frameTexts(t, c), func(s string) bool { return s[:4] != "[s1 " })
-		want := 8
-		if i == 4 {
-			want = 7
-		}
-		if len(got) != want || got[0] != "[s1 0:0 n0]" {
-			t.Errorf("c%d got %v", i, got)
-		}
-	}
-	if n := conns[0].Member.Lagging(); n != 0 {
-		t.Errorf("%d members lag when all is done", n)
 	}
 }
 
