@@ -161,7 +161,11 @@ func (f *feed) redeliver(s *sub, e *entry) {
 		Mode: aepws.Effective(e.mode, s.group.key.requested), Sequence: e.number, ID: e.id,
 		SubscriptionID: id, Attempt: attempt,
 	}
-	s.peer.Send(aepws.AppendDeliveryFrame(make([]byte, 0, len(e.text)+len(e.id)+len(id)+frameBytes), e.text, &d))
+	if e.isLarge() {
+		e.largeFrame(&d).send(s.peer)
+	} else {
+		s.peer.Send(aepws.AppendDeliveryFrame(make([]byte, 0, len(e.text)+len(e.id)+len(id)+frameBytes), e.text, &d))
+	}
 	f.h.counts.redelivered.Add(1)
 	f.h.counts.delivered.Add(1)
 }

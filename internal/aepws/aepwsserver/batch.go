@@ -19,8 +19,8 @@ const (
 )
 
 // batch holds whole frames, in order, for subscriptions that get the same
-// bytes. Its memory is reused unless a frame was only partly written. Owned by
-// the loop.
+// bytes. Only the last may be that of a large event. Its memory is reused unless
+// a frame was only partly written. Owned by the loop.
 type batch struct {
 	encoding // uncompressed
 	marks    []mark
@@ -32,8 +32,9 @@ type batch struct {
 
 // encoding holds a batch's frames in one wire format.
 type encoding struct {
-	frames [][]byte // one per mark
-	joined []byte   // all frames; may alias the only chunk
+	frames [][]byte    // one per mark, except that of a large event
+	joined []byte      // all of frames; may alias the only chunk
+	large  *largeFrame // follows frames; nil unless the last event is large
 
 	chunks [][]byte // chunks[:used] hold frames; the last of them has room
 	used   int
@@ -61,6 +62,7 @@ func (b *encoding) reset() {
 	clear(b.frames)
 	b.frames = b.frames[:0]
 	b.joined = nil
+	b.large = nil
 	b.used = 0
 	if b.lent || len(b.chunks) > batchBytes/chunkBytes {
 		clear(b.chunks)
@@ -90,6 +92,15 @@ func (b *encoding) room(bytes int) *[]byte {
 	return &b.chunks[b.used-1]
 }
 
+// batchShare returns how much of batchBytes an event takes. A large one takes
+// all, so that it ends its batch.
+func (e *entry) batchShare() int {
+	if e.isLarge() {
+		return batchBytes
+	}
+	return len(e.text) + frameBytes
+}
+
 // add queues an event; build encodes it.
 func (b *batch) add(e *entry, requested aepws.Mode, ord, reliable int32) {
 	mode := aepws.Effective(e.mode, requested)
@@ -106,6 +117,10 @@ func (b *batch) build(id string, dropped int64) {
 		m := &b.marks[i]
 		d := aepws.Delivery{Mode: m.mode, Sequence: m.e.number, ID: m.e.id, SubscriptionID: id, Dropped: dropped}
 		dropped = 0
+		if m.e.isLarge() {
+			b.large = m.e.largeFrame(&d)
+			break
+		}
 		c := b.room(len(m.e.text) + len(m.e.id) + len(id) + frameBytes)
 		start := len(*c)
 		*c = aepws.AppendDeliveryFrame(*c, m.e.text, &d)
@@ -128,7 +143,7 @@ func (b *batch) build(id string, dropped int64) {
 // acknowledgements.
 func (b *batch) endWithin(first, room int) int {
 	if b.reliable <= room {
-		return len(b.frames)
+		return len(b.marks)
 	}
 	for i := first; i < len(b.marks); i++ {
 		if b.marks[i].mode == aepws.BestEffort {
@@ -146,7 +161,7 @@ func (b *batch) endWithin(first, room int) int {
 // session's unackedTable allow, and returns the index of the first unsent frame. If
 // it stops early with a drained socket, the client must acknowledge first.
 func (b *batch) send(f *feed, peer *serve.Peer, s *sub, first int) (end int) {
-	to := len(b.frames)
+	to := len(b.marks)
 	if b.reliable > 0 {
 		to = b.endWithin(first, s.room())
 	}
@@ -169,14 +184,20 @@ func (b *batch) write(f *feed, peer *serve.Peer, mode deflate.Mode, first, to in
 	if mode != deflate.None && first == 0 {
 		e = b.encodingFor(f, mode, to)
 	}
-	end = first + peer.SendFrames(e.joined[e.offset(first):e.offset(to)], e.frames[first:to])
+	small := min(to, len(e.frames))
+	end = first + peer.SendFrames(e.joined[e.offset(first):e.offset(small)], e.frames[first:small])
 	if end > first && peer.HasUnsent() {
 		e.lent = true
 	}
 	if e != &b.encoding {
 		f.w.CountSaved(b.offset(end) - e.offset(end))
 	}
-	return end
+	if small == to || peer.HasUnsent() {
+		return end
+	}
+	e.large.send(peer)
+	f.w.CountSaved(b.large.size() - e.large.size())
+	return to
 }
 
 // offset returns where frame i starts in joined.

@@ -142,7 +142,7 @@ func (f *feed) collect(s *sub, end, over int64, src source) {
 			f.drop(s, 1)
 		case !e.expired(now): // B61
 			b.add(e, g.key.requested, r.ord, r.reliable)
-			size += len(e.text) + frameBytes
+			size += e.batchShare()
 		}
 		r.ord++
 		if g.isReliable(e) {

@@ -13,19 +13,23 @@ type receivers [deflate.Batches + 1]int32
 // the first count frames (B5).
 func (b *batch) encodingFor(f *feed, mode deflate.Mode, count int) *encoding {
 	e, members := &b.alone, b.receivers[mode]
-	if len(b.frames) == 1 { // both modes share it
+	if len(b.marks) == 1 { // both modes share it
 		mode, members = deflate.Alone, b.receivers[deflate.Alone]+b.receivers[deflate.Batches]
 	} else if mode == deflate.Batches {
 		e = &b.linked
 	}
-	if len(e.frames) > 0 {
+	if len(e.frames) > 0 || e.large != nil {
 		return e
 	}
-	mostlyUnused := 2*count < len(b.frames)
-	if mostlyUnused || len(b.joined) > maxCompressBytes || max(int(members), 1) < f.w.Compress().MinMembers() {
+	mostlyUnused := 2*count < len(b.marks)
+	tooLarge := len(b.joined)+b.large.size() > maxCompressBytes
+	if mostlyUnused || tooLarge || max(int(members), 1) < f.w.Compress().MinMembers() {
 		return &b.encoding
 	}
 	e.compress(f.w.Compressor(), mode, b.frames)
+	if b.large != nil {
+		e.large = f.compressLarge(b.marks[len(b.frames)].e, b.large)
+	}
 	f.pass.writes = f.bounds.writes - 1 // check the clock before the next write
 	return e
 }

@@ -30,6 +30,13 @@
 // A batch is compressed at most once for each deflate.Mode, when the first member
 // needs it (B5). Replies and redeliveries are never compressed.
 //
+// No delivery copies the text of a large event (stream.LargeFrameBytes). Its frame
+// is a header, the shared text, and the subscription's own members (large.go).
+// Texts that were read from the log or compressed are found again while any
+// socket uses them, so they need no budget, and nobody waits for them. A reader
+// looks one up only for an event that it has read itself, and the checks of
+// scope and erasure still apply to that event.
+//
 // A socket's grant gives it a scope: the fleets that it uses. The log stores each
 // event's fleet beside its text, and the scope is part of a group's key, so fleets
 // cost nothing per delivery. A session.opened with an unverified token holds the

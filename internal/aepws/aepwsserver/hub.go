@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 )
 
@@ -45,8 +46,9 @@ type hub struct {
 	feeds []*feed
 	began time.Time // zero of the windows' clock
 
-	erasures erasures
-	counts   hubCounts
+	erasures   erasures
+	largeTexts stream.LargeFrames[textKey] // read from the log, or compressed
+	counts     hubCounts
 }
 
 // hubCounts has the counters that Deliveries describes.
@@ -134,6 +136,7 @@ func (h *hub) page(after int64, events int) ([]*entry, error) {
 	var s aepws.Scanner
 	list := make([]*entry, len(rows))
 	for i := range rows {
+		h.shareText(&rows[i])
 		list[i] = newEntry(&s, &rows[i])
 	}
 	h.erasures.hide(list...)

@@ -118,7 +118,7 @@ func (f *feed) match(e *entry, candidates []*group) (full bool) {
 				f.pass.groups = append(f.pass.groups, g)
 			}
 			g.events = append(g.events, e)
-			g.bytes += len(e.text) + frameBytes
+			g.bytes += e.batchShare()
 			full = full || len(g.events) == f.bounds.frames || g.bytes >= batchBytes
 		}
 		g.matched++
@@ -136,7 +136,7 @@ func (f *feed) serveGroup(g *group, deadline time.Time) (over bool) {
 		f.buildPass(g)
 	}
 	count := 0
-	for g.served < len(g.members) && len(p.batch.frames) > 0 {
+	for g.served < len(g.members) && len(p.batch.marks) > 0 {
 		p.writes++
 		if p.writes%f.bounds.writes == 0 && !f.w.Loop().Now().Before(deadline) {
 			f.h.counts.delivered.Add(int64(count))
@@ -190,13 +190,13 @@ func (f *feed) deliver(g *group, m *member) (delivered int) {
 		end = first
 	}
 	switch {
-	case m.alone || first == len(b.frames):
+	case m.alone || first == len(b.marks):
 	case b.reliable == 0 && first == 0: // the common case
-		end = b.write(f, m.peer, m.mode, 0, len(b.frames))
+		end = b.write(f, m.peer, m.mode, 0, len(b.marks))
 	default:
 		end = b.send(f, m.peer, m.s, first)
 	}
-	if end == len(b.frames) {
+	if end == len(b.marks) {
 		g.served++
 	} else {
 		f.fallBehind(g, m.s, first, end)
