@@ -10,4 +10,5 @@
 //   - approval_test.go: what binds an answer to its question, in rows, readers and askers.
 //   - clients_test.go: the same in the public clients, for Go, JavaScript and Python.
 //   - derived_test.go: what keeps the state that is derived from the log exact.
+//   - sharing_test.go: the keys by which readers share the frames of large events.
 package mutations

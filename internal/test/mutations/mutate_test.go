@@ -111,7 +111,7 @@ func TestMutationsMatchTheCode(t *testing.T) {
 	mutatedSources(t, tokenMutations)
 	mutatedSources(t, scriptedMutations)
 	mutatedSources(t, modelMutations)
-	for _, trial := range slices.Concat(approvalTrials, derivedTrials) {
+	for _, trial := range slices.Concat(approvalTrials, derivedTrials, sharingTrials) {
 		mutatedSources(t, trial.mutations)
 	}
 	for _, list := range clientMutations {
@@ -134,6 +134,7 @@ func TestEachDroppedCheckIsNoticed(t *testing.T) {
 	t.Run("approval", func(t *testing.T) { checkTrials(t, approvalTrials) })
 	t.Run("clients", checkClients)
 	t.Run("derived", func(t *testing.T) { checkTrials(t, derivedTrials) })
+	t.Run("sharing", func(t *testing.T) { checkTrials(t, sharingTrials) })
 	t.Run("fold", func(t *testing.T) {
 		checkMutations(t, modelMutations, "internal/aep/derived", "--- FAIL: ", "-test.run=^TestDerivedState", "-derived.runs=12")
 	})
