@@ -50,7 +50,7 @@ bench-users: build peers peer-clients ## measure a quiet relay, large events and
 
 .PHONY: bench-short-return
 bench-short-return: build peers
-	$(RETURN) --rounds 1 --consumers 4000 --away 5s --spread 2s --limit 20s --only sluice --only nats --only centrifugo
+	$(RETURN) --rounds 1 --consumers 4000 --away 5s --spread 2s --limit 20s --cases away,restart --only sluice --only nats --only centrifugo
 
 FLEET = bin/sluicebench fleet $(COMMON) --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
 
@@ -76,7 +76,7 @@ RETURN = bin/sluicebench return $(COMMON)
 RETURN_FLAGS ?=
 
 .PHONY: bench-return
-bench-return: build peers ## measure 10,000 subscribers that come back at once, beside NATS and Centrifugo (about 15 minutes)
+bench-return: build peers ## measure 10,000 subscribers that come back at once, a pause in a flood and a return over large events, beside NATS and Centrifugo (about 22 minutes)
 	$(RETURN) --rounds $(ROUNDS) $(RETURN_FLAGS)
 
 # These need no flags of their own.

@@ -28,7 +28,9 @@
 // [Board] measures viewers of the session list. It runs in one process.
 //
 // [Return] measures readers that all come back at once. It runs in one process too,
-// with a goroutine for each reader, because each retries and resumes by itself.
+// with a goroutine for each reader, because each retries and resumes by itself. Two of its cases
+// are a [Backlog]: readers that pause in a flood, and readers that have missed large events.
+// Each gets a new server, so that the peak of memory is the case's own.
 //
 // The connections are spread over client processes, which run [Client]. An
 // event's agent and kind follow from its number, and its intended time from the

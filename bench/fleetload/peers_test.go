@@ -25,7 +25,7 @@ func installedPeers(t *testing.T, edit *strings.Replacer) string {
 			t.Fatal(err)
 		}
 	}
-	for _, config := range []string{"nats-deployed.conf", "nats-return.conf", "centrifugo-deployed.json", "centrifugo-return.json"} {
+	for _, config := range []string{"nats-deployed.conf", "nats-return.conf", "nats-flood.conf", "centrifugo-deployed.json", "centrifugo-return.json"} {
 		text, err := os.ReadFile(filepath.Join("../rivals/peers", config))
 		if err != nil {
 			t.Fatal(err)

@@ -18,13 +18,20 @@ const (
 	caseStragglers = "stragglers" // the same, and they come back over a longer time
 	caseRestart    = "restart"    // every node shuts down and starts again
 	caseMove       = "move"       // one of two nodes shuts down, and its readers go to the other
+	caseFlood      = "flood"      // the readers of a flood stop reading for a while
+	caseLarge      = "large"      // the readers come back, and have missed large events
 )
 
-// returnCases is in the order in which they run. A move leaves a node down.
-var returnCases = []string{caseAway, caseStragglers, caseRestart, caseMove}
+var (
+	// returnCases share a server, and run in this order. A move leaves a node down.
+	returnCases = []string{caseAway, caseStragglers, caseRestart, caseMove}
+	// backlogCases each get a new server, so that its peak of memory is their own.
+	backlogCases = []string{caseFlood, caseLarge}
+)
 
 // The servers that a Return treats differently from the others.
 const (
+	baseName     = "base"
 	clusterName  = "sluice-cluster"
 	volatileName = "centrifugo" // a restart loses its history
 )
@@ -49,6 +56,7 @@ var (
 // Return measures readers that all come back at once, while events keep coming.
 type Return struct {
 	Servers, Cases []string
+	Base           string // the path of a second build, which is measured too, or ""
 	Rounds         int
 	Readers        int
 	Teams          bool    // two readers in five follow a team instead of a session
@@ -60,48 +68,81 @@ type Return struct {
 	Straggle time.Duration // replaces Spread for stragglers
 	Limit    time.Duration // how long after the spread all must be current
 	Lag      time.Duration // how far behind a reader may be and still count as current
+
+	Flood, Large Backlog
+
+	backlog *Backlog // of the case that is played, or nil
 }
 
 // The sizes of a full run and of a smoke test.
 var (
 	StandardReturn = Return{
-		Servers: []string{"sluice", "nats", "centrifugo", "centrifugo-redis"}, Cases: []string{caseAway, caseRestart},
+		Servers: []string{"sluice", "nats", "centrifugo", "centrifugo-redis"}, Cases: []string{caseAway, caseRestart, caseFlood, caseLarge},
 		Rounds: 3, Readers: StandardConsumers, Rate: 1000, Lag: time.Second,
 		Steady: 3 * time.Second, Away: 10 * time.Second, Spread: 4 * time.Second, Straggle: 30 * time.Second, Limit: 40 * time.Second,
+		Flood: Backlog{Readers: 200, DataBytes: 2000, Rate: 1500, Length: 15 * time.Second, Pause: 2 * time.Second, Lag: 500 * time.Millisecond, Limit: 30 * time.Second},
+		Large: Backlog{Readers: 500, DataBytes: 900_000, Rate: 3, Length: time.Second, Limit: 30 * time.Second},
 	}
 	QuickReturn = Return{
 		Servers: StandardReturn.Servers, Cases: StandardReturn.Cases,
 		Rounds: 1, Readers: MinConsumers, Rate: 400, Lag: time.Minute, // checks the events, however busy the machine
 		Steady: 300 * time.Millisecond, Away: 1500 * time.Millisecond, Spread: 200 * time.Millisecond, Straggle: time.Second, Limit: 40 * time.Second,
+		Flood: Backlog{Readers: 20, DataBytes: 2000, Rate: 400, Length: time.Second, Pause: 300 * time.Millisecond, Lag: time.Minute, Limit: 40 * time.Second},
+		Large: Backlog{Readers: 20, DataBytes: 900_000, Rate: 3, Length: time.Second, Limit: 40 * time.Second},
 	}
 )
 
 // Benchmark returns the benchmark, and adapts the runner's options to it. It fails if a relay's
 // reader misses an event or does not become current. A peer gets a note instead.
 func (o Return) Benchmark(common *runner.Options) (runner.Benchmark, error) {
+	if o.Base != "" && !slices.Contains(o.Servers, baseName) {
+		o.Servers = slices.Insert(slices.Clone(o.Servers), slices.Index(o.Servers, "sluice")+1, baseName)
+	}
 	if err := o.validate(); err != nil {
 		return runner.Benchmark{}, err
 	}
+	var loads []runner.Load
+	var err error
+	if o.hasReturnCase() {
+		loads = append(loads, o.load("return"))
+		_, err = readLimits().fit(o.Readers, 1)
+	}
+	if slices.Contains(o.Cases, caseFlood) {
+		loads = append(loads, o.withBacklog(o.Flood).load(caseFlood))
+	}
+	if slices.Contains(o.Cases, caseLarge) {
+		loads = append(loads, o.withBacklog(o.Large).load(caseLarge))
+	}
+	common.ProfileLength = returnProfileLength
+	if !slices.Contains(o.Servers, "sluice") && !slices.Contains(o.Servers, clusterName) {
+		common.Relay = ""
+	}
+	return runner.Benchmark{Layout: o.layout(common.Env), Rounds: o.Rounds, Loads: loads}, err
+}
+
+func (o Return) hasReturnCase() bool {
+	return slices.ContainsFunc(o.Cases, func(c string) bool { return slices.Contains(returnCases, c) })
+}
+
+// load returns the load of all returnCases, or of the one of backlogCases that it is named after.
+func (o *Return) load(title string) runner.Load {
 	var current *returnTrial // only one server runs at a time
-	l := runner.Load{Name: "return", Open: runner.EachRound(func(ctx context.Context, t *runner.Trial) error {
+	l := runner.Load{Name: title, Open: runner.EachRound(func(ctx context.Context, t *runner.Trial) error {
 		return current.run(ctx, t)
 	})}
 	for _, name := range o.Servers {
-		spec, _ := newResumer(name)
-		spec.Name, spec.TLS = name, true
+		spec, _ := o.newResumer(name)
+		spec.Name = name
+		spec.TLS = true
+		adaptToCase(&spec, title)
 		spec.Prepare = func(ctx context.Context, s *server.Server) ([]string, error) {
-			_, contestant := newResumer(name)
-			current = &returnTrial{options: &o, contestant: contestant}
+			_, contestant := o.newResumer(name)
+			current = &returnTrial{title: title, options: o, contestant: contestant}
 			return contestant.prepare(ctx, s, &current.at)
 		}
 		l.Servers = append(l.Servers, spec)
 	}
-	common.ProfileLength = returnProfileLength
-	if !slices.ContainsFunc(l.Servers, func(s server.Spec) bool { return s.Program.IsOurs() }) {
-		common.Relay = ""
-	}
-	_, err := readLimits().fit(o.Readers, 1)
-	return runner.Benchmark{Layout: o.layout(common.Env), Rounds: o.Rounds, Loads: []runner.Load{l}}, err
+	return l
 }
 
 func (o Return) layout(env []string) results.Layout {
@@ -112,24 +153,33 @@ func (o Return) layout(env []string) results.Layout {
 	method := fmt.Sprintf("%d readers with TLS and signed tokens, %.0f events a second. %s.\n"+
 		"They stay away for %v unless a node stops, and come back within %v, or %v as stragglers.",
 		o.Readers, o.Rate, follow, o.Away, o.Spread, o.Straggle)
+	if !o.hasReturnCase() {
+		method = "Each reader has a signed token."
+	}
 	if len(env) > 0 {
 		method += "\nThe relay has `" + strings.Join(env, " ") + "`."
 	}
+	loads := append([]string{"connect"}, returnCases...)
 	return results.Layout{Name: "return", Title: "Readers that come back at once", Method: method, Tables: []results.Table{
-		{Title: "Time", Measures: []results.Measure{currentAfter, slowestQuestion, slowestNewcomer, medianAway, failedAttempts}},
-		{Title: "Cost and faults", Measures: []results.Measure{returnCPU, returnCPURatio, readersCPU, missingEvents, repeatedEvents}},
+		{Title: "Time", Loads: loads, Measures: []results.Measure{currentAfter, slowestQuestion, slowestNewcomer, medianAway, failedAttempts}},
+		{Title: "Cost and faults", Loads: loads, Measures: []results.Measure{returnCPU, returnCPURatio, readersCPU, missingEvents, repeatedEvents}},
+		o.floodTable(), o.largeTable(),
 	}}
 }
 
 func (o Return) validate() error {
+	if o.Base == "" && slices.Contains(o.Servers, baseName) {
+		return fmt.Errorf("%w: the server %s needs the path of a second build", runner.ErrOptions, baseName)
+	}
 	for _, name := range o.Servers {
-		if _, contestant := newResumer(name); contestant == nil {
+		if _, contestant := o.newResumer(name); contestant == nil {
 			return fmt.Errorf("%w: the server %q is not one of %s, %s", runner.ErrOptions, name, clusterName, strings.Join(StandardReturn.Servers, ", "))
 		}
 	}
+	cases := slices.Concat(returnCases, backlogCases)
 	for _, c := range o.Cases {
-		if !slices.Contains(returnCases, c) {
-			return fmt.Errorf("%w: the case %q is not one of %s", runner.ErrOptions, c, strings.Join(returnCases, ", "))
+		if !slices.Contains(cases, c) {
+			return fmt.Errorf("%w: the case %q is not one of %s", runner.ErrOptions, c, strings.Join(cases, ", "))
 		}
 	}
 	switch {
@@ -139,6 +189,8 @@ func (o Return) validate() error {
 		return fmt.Errorf("%w: there must be at least %d readers", runner.ErrOptions, MinConsumers)
 	case !(o.Rate >= 100 && o.Rate <= 100_000):
 		return fmt.Errorf("%w: the rate must be 100 to 100000", runner.ErrOptions)
+	case !(o.Flood.Rate >= 100 && o.Flood.Rate <= 100_000):
+		return fmt.Errorf("%w: the flood's rate must be 100 to 100000", runner.ErrOptions)
 	case min(o.Away, o.Spread) < 0 || o.Limit <= 0:
 		return fmt.Errorf("%w: no time may be negative, and the limit must be above 0", runner.ErrOptions)
 	}
@@ -162,11 +214,13 @@ type resumer interface {
 }
 
 // newResumer returns a server's program and its protocol, which is nil for an unknown name.
-func newResumer(name string) (server.Spec, resumer) {
+func (o Return) newResumer(name string) (server.Spec, resumer) {
 	centrifugo := server.Centrifugo("centrifugo-return.json")
 	switch name {
 	case "sluice":
 		return server.Sluice(), &cursorRelay{}
+	case baseName:
+		return server.Spec{Program: server.Relay(o.Base)}, &cursorRelay{}
 	case clusterName:
 		return server.Spec{Title: "Sluice, two nodes", Program: server.Relay("")}, &cursorRelay{cluster: true}
 	case "nats":

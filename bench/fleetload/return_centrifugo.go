@@ -42,9 +42,10 @@ const (
 type centrifugoRecovery struct {
 	redis bool // the history is in Redis, and outlasts a restart
 
-	teams  bool
-	secret string       // signs the tokens, and is the key of the server's API
-	client *http.Client // of the publisher
+	teams    bool
+	parallel bool         // a request's commands
+	secret   string       // signs the tokens, and is the key of the server's API
+	client   *http.Client // of the publisher
 }
 
 func (c *centrifugoRecovery) prepare(ctx context.Context, s *server.Server, d *deployment) ([]string, error) {
@@ -59,6 +60,7 @@ func (c *centrifugoRecovery) prepare(ctx context.Context, s *server.Server, d *d
 
 func (c *centrifugoRecovery) open(ctx context.Context, o *Return, at *server.Server) error {
 	c.teams = o.Teams
+	c.parallel = c.redis && o.backlog == nil // a single channel would need a request for each event
 	c.client = clientOf(ctx, at)
 	return nil
 }
@@ -82,12 +84,17 @@ func (c *centrifugoRecovery) follow(ctx context.Context, at *server.Server, r *r
 	if err := conn.Write(ctx, websocket.MessageBinary, c.connect(r)); err != nil {
 		return err
 	}
+	var buffer bytes.Buffer
 	for {
-		_, message, err := conn.Read(context.Background()) // the end of ctx closes the socket
+		_, next, err := conn.Reader(context.Background()) // the end of ctx closes the socket
 		if err != nil {
 			return err
 		}
-		for len(message) > 0 {
+		buffer.Reset()
+		if _, err := buffer.ReadFrom(next); err != nil {
+			return err
+		}
+		for message := buffer.Bytes(); len(message) > 0; {
 			reply, size := protowire.ConsumeBytes(message)
 			if size < 0 {
 				return protowire.ParseError(size)
@@ -139,7 +146,7 @@ func (c *centrifugoRecovery) publish(ctx context.Context, at *server.Server, bat
 	for _, p := range batch {
 		for _, channel := range c.channelsOf(p) {
 			turn := turns[channel]
-			if c.redis {
+			if c.parallel {
 				turns[channel]++
 			}
 			if turn == len(requests) {
@@ -149,7 +156,7 @@ func (c *centrifugoRecovery) publish(ctx context.Context, at *server.Server, bat
 		}
 	}
 	for _, commands := range requests {
-		body := fmt.Appendf(nil, `{"parallel":%t,"commands":[%s]}`, c.redis, commands[1:])
+		body := fmt.Appendf(nil, `{"parallel":%t,"commands":[%s]}`, c.parallel, commands[1:])
 		var answer bytes.Buffer
 		err := exchange(ctx, c.client, http.MethodPost, "https://"+at.Addr+"/api/batch", http.Header{"X-Api-Key": {c.secret}}, body, &answer)
 		if err != nil {

@@ -1,6 +1,7 @@
 package fleetload
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"net"
@@ -47,6 +48,18 @@ func (d *deployment) cpu() (sum time.Duration) {
 	return sum
 }
 
+// peakBytes returns the sum of each process's largest resident memory.
+func (d *deployment) peakBytes() (sum int64, err error) {
+	for _, s := range slices.Concat(d.nodes, d.stores) {
+		_, peak, err := s.Memory()
+		if err != nil {
+			return 0, err
+		}
+		sum += peak
+	}
+	return sum, nil
+}
+
 // shutdown ends nodes gracefully, and watches their CPU time until they are gone.
 func (d *deployment) shutdown(nodes []*server.Server, limit time.Duration) {
 	ended := make(chan struct{})
@@ -88,8 +101,8 @@ func withHandshakeLimit(ctx context.Context) context.Context {
 	return context.WithValue(ctx, handshakesKey{}, make(chan struct{}, handshakesPerCore*runtime.GOMAXPROCS(0)))
 }
 
-// dialNode makes a full TLS handshake. The end of ctx resets the connection, as a
-// load balancer would, which also leaves no port in TIME_WAIT.
+// dialNode makes a full handshake if the node has TLS. The end of ctx resets the
+// connection, as a load balancer would, which also leaves no port in TIME_WAIT.
 func dialNode(ctx context.Context, at *server.Server) (net.Conn, error) {
 	if running, ok := ctx.Value(handshakesKey{}).(chan struct{}); ok {
 		running <- struct{}{}
@@ -102,12 +115,27 @@ func dialNode(ctx context.Context, at *server.Server) (net.Conn, error) {
 	_ = socket.(*net.TCPConn).SetLinger(0)
 	context.AfterFunc(ctx, func() { _ = socket.Close() })
 	config := at.TLS()
+	if config == nil {
+		return bufferedConn{socket, bufio.NewReaderSize(socket, plainReadBytes)}, nil
+	}
 	config.CurvePreferences = []tls.CurveID{tls.X25519} // as under the other loads
 	conn := tls.Client(socket, config)
 	return conn, conn.Handshake()
 }
 
-// clientOf returns an HTTP client whose connections end with ctx.
+// plainReadBytes is the size of a read without TLS. With small reads, the client
+// would be slower than the servers in a flood.
+const plainReadBytes = 64 << 10
+
+type bufferedConn struct {
+	net.Conn
+	in *bufio.Reader
+}
+
+func (c bufferedConn) Read(p []byte) (int, error) { return c.in.Read(p) }
+
+// clientOf returns an HTTP client whose connections end with ctx. They have TLS
+// if the node has, even though its URLs always say https or wss.
 func clientOf(ctx context.Context, at *server.Server) *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		DisableCompression: true,

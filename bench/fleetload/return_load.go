@@ -44,6 +44,8 @@ type returnLoad struct {
 	at              *deployment
 	shape           Shape
 	rate            float64
+	total           int    // events to publish
+	pattern         []byte // of all events, or nil for the demo's
 	sessions, teams []topicLog
 	questions       *topicLog
 	readers         []*reader
@@ -58,11 +60,23 @@ type returnLoad struct {
 	running   sync.WaitGroup
 }
 
+// shape returns the agents and teams that publish.
+func (o *Return) shape() Shape {
+	if o.backlog != nil {
+		return Shape{Agents: 1, Teams: 1}
+	}
+	return shapeOf(o.Readers)
+}
+
 func newReturnLoad(o *Return, contestant resumer, at *deployment) (*returnLoad, error) {
-	shape := shapeOf(o.Readers)
+	shape := o.shape()
 	l := &returnLoad{
-		contestant: contestant, at: at, shape: shape, rate: o.Rate,
+		contestant: contestant, at: at, shape: shape, rate: o.Rate, total: math.MaxInt,
 		sessions: make([]topicLog, shape.Agents), teams: make([]topicLog, shape.Teams), questions: new(topicLog),
+	}
+	if b := o.backlog; b != nil {
+		l.total = b.events()
+		l.pattern = b.pattern()
 	}
 	for i := range o.Readers {
 		follows := l.sessionOf(i % shape.Agents)
@@ -94,7 +108,7 @@ func (l *returnLoad) dueBy(t time.Time) int {
 	if l.began.IsZero() {
 		return 0
 	}
-	return int(math.Ceil(t.Sub(l.began).Seconds() * l.rate))
+	return min(int(math.Ceil(t.Sub(l.began).Seconds()*l.rate)), l.total)
 }
 
 func (l *returnLoad) dueAt(number int) time.Time {
@@ -123,6 +137,10 @@ func (l *returnLoad) publish(ctx context.Context, source *events) {
 // draw makes an event, and lists it for its topics.
 func (l *returnLoad) draw(source *events, number int) publication {
 	cue, pattern, random := source.draw(number)
+	if l.pattern != nil {
+		cue.Category = categoryRoutine
+		pattern = l.pattern
+	}
 	p := publication{agent: l.sessionOf(int(cue.Source)), question: cue.Category == categoryQuestion}
 	p.text = source.appendText(nil, number, p.agent.agent, pattern, random)
 	l.sessions[p.agent.agent].add(number)

@@ -36,7 +36,7 @@ func (j *jetStreamConsumers) open(ctx context.Context, o *Return, at *server.Ser
 	// A probe needs the questions of all streams, so they republish those.
 	const config = `{"name":"%[1]s","subjects":["%[1]s.>"],"storage":"file","persist_mode":"async","max_bytes":%[2]d,` +
 		`"republish":{"src":"%[1]s.*.q","dest":"questions.{{wildcard(1)}}"}}`
-	teams := shapeOf(o.Readers).Teams
+	teams := o.shape().Teams
 	var requests []byte
 	for i := range teams {
 		team := name('t', i)
@@ -175,6 +175,10 @@ func (j *jetStreamConsumers) ask(ctx context.Context, at *server.Server, request
 	return err
 }
 
+// keptPayloadBytes is enough for an event's id and for a refusal. To keep a large
+// event whole would cost the client more than it costs a server to send it.
+const keptPayloadBytes = 4 << 10
+
 // natsConn is a connection with NATS's text protocol. The official client would take
 // several goroutines and large buffers for each reader, on the server's cores.
 type natsConn struct {
@@ -195,7 +199,7 @@ func dialNATS(ctx context.Context, at *server.Server, token, commands string) (*
 }
 
 // next returns the next message, or an empty one for a PONG. A refusal is an error.
-// The payload is valid until the next call.
+// The payload ends after keptPayloadBytes, and is valid until the next call.
 func (c *natsConn) next() (reply string, payload []byte, err error) {
 	for {
 		line, err := c.lines.ReadSlice('\n')
@@ -224,8 +228,12 @@ func (c *natsConn) message(head []string) (reply string, payload []byte, err err
 	if err != nil {
 		return "", nil, err
 	}
-	c.payload = slices.Grow(c.payload[:0], int(size))[:size]
+	kept := min(int(size), keptPayloadBytes)
+	c.payload = slices.Grow(c.payload[:0], kept)[:kept]
 	if _, err := io.ReadFull(c.lines, c.payload); err != nil {
+		return "", nil, err
+	}
+	if _, err := c.lines.Discard(int(size) - kept); err != nil {
 		return "", nil, err
 	}
 	if !bytes.HasPrefix(c.payload, []byte(`{"aep"`)) && bytes.Contains(c.payload, []byte(`"error":`)) {

@@ -73,25 +73,33 @@ func (*cursorRelay) follow(ctx context.Context, at *server.Server, r *reader) er
 	if response.StatusCode != http.StatusOK {
 		return errors.New(response.Status)
 	}
-	lines := bufio.NewScanner(response.Body)
-	lines.Split(wholeLines)
+	return readStream(bufio.NewReader(response.Body), r)
+}
+
+// readStream reads server-sent events until that fails. It keeps only the head
+// of each, and drops a last line without its end, which may be half a cursor.
+func readStream(lines *bufio.Reader, r *reader) error {
 	var data []byte
-	for lines.Scan() {
+	for {
+		line, err := lines.ReadSlice('\n')
+		if text, ok := bytes.CutPrefix(line, []byte("data: ")); ok {
+			data = append(data[:0], text[:min(len(text), minHeadBytes)]...)
+		}
 		// An event counts with its id, which follows it. The opening has an id too.
-		if cursor, ok := bytes.CutPrefix(lines.Bytes(), []byte("id: ")); ok {
-			r.position.text = append(r.position.text[:0], cursor...)
+		if cursor, ok := bytes.CutPrefix(line, []byte("id: ")); ok && err == nil {
+			r.position.text = append(r.position.text[:0], cursor[:len(cursor)-1]...)
 			r.setOpen(true)
 			r.receive(data)
 			data = data[:0]
-		} else if text, ok := bytes.CutPrefix(lines.Bytes(), []byte("data: ")); ok {
-			data = append(data[:0], text[:min(len(text), minHeadBytes)]...)
+		}
+		for errors.Is(err, bufio.ErrBufferFull) {
+			_, err = lines.ReadSlice('\n')
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return cmp.Or(lines.Err(), io.EOF)
 }
-
-// wholeLines drops a last line without its end, which may be half a cursor.
-func wholeLines(data []byte, _ bool) (int, []byte, error) { return bufio.ScanLines(data, false) }
 
 func (c *cursorRelay) publish(ctx context.Context, at *server.Server, batch []publication) error {
 	var body []byte

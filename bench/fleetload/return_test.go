@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/results"
 	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/bench/server"
 )
@@ -31,11 +33,11 @@ func withOwnRelay(t *testing.T) runner.Options {
 
 func TestReadersReturnToEachServer(t *testing.T) {
 	for contestant, cases := range map[string][]string{
-		"sluice":           {caseAway, caseStragglers, caseRestart},
+		"sluice":           {caseAway, caseStragglers, caseRestart, caseFlood, caseLarge},
 		clusterName:        {caseRestart, caseMove},
-		"nats":             {caseAway, caseRestart},
-		"centrifugo":       {caseAway},
-		"centrifugo-redis": {caseRestart},
+		"nats":             {caseAway, caseRestart, caseFlood, caseLarge},
+		"centrifugo":       {caseAway, caseFlood, caseLarge},
+		"centrifugo-redis": {caseRestart, caseFlood, caseLarge},
 	} {
 		t.Run(contestant, func(t *testing.T) {
 			t.Parallel()
@@ -92,6 +94,108 @@ func TestAReturnFailsIfEventsAreMissing(t *testing.T) {
 	}
 }
 
+// impatient is a server that ends each reader's first connection in a flood.
+type impatient struct{ resumer }
+
+func (i impatient) follow(ctx context.Context, at *server.Server, r *reader) error {
+	if r.position.text == nil {
+		var hangUp context.CancelFunc
+		ctx, hangUp = context.WithCancel(ctx)
+		go func() {
+			for ctx.Err() == nil && r.snapshot().next == 0 {
+				pause(ctx, time.Millisecond)
+			}
+			hangUp()
+		}()
+	}
+	return i.resumer.follow(ctx, at, r)
+}
+
+// absent is a server that never takes a reader back.
+type absent struct{ resumer }
+
+func (a absent) follow(ctx context.Context, at *server.Server, r *reader) error {
+	if r.position.text != nil {
+		return errors.New("no room")
+	}
+	return a.resumer.follow(ctx, at, r)
+}
+
+// playBacklog plays a case against a relay of that name, and returns the results of one round.
+func playBacklog(t *testing.T, c, name string, b Backlog, contestant resumer) (*results.Run, error) {
+	t.Helper()
+	trial := returnTrial{title: c, options: QuickReturn.withBacklog(b), contestant: contestant}
+	relay := server.Sluice().Named(name)
+	relay.Prepare = func(ctx context.Context, s *server.Server) ([]string, error) {
+		return contestant.prepare(ctx, s, &trial.at)
+	}
+	l := runner.Load{Name: c, Servers: []server.Spec{relay}, Open: runner.EachRound(trial.run)}
+	return runner.Run(t.Context(), runner.Benchmark{Loads: []runner.Load{l}}, withOwnRelay(t))
+}
+
+func TestABacklogCountsDisconnectedReaders(t *testing.T) {
+	t.Parallel()
+	f := func(c string, b Backlog, contestant resumer, want int) {
+		t.Helper()
+		run, err := playBacklog(t, c, "sluice", b, contestant)
+		if err != nil {
+			t.Fatal(err)
+		}
+		figure := func(m results.Measure) float64 {
+			return run.Benchmarks[0].Series(results.Key{Load: c, Server: "sluice"}, m).Median()
+		}
+		if figure(disconnectedReaders) != float64(want) || !(figure(peakMemory) > 0 && figure(currentAfter) > 0) {
+			t.Errorf("want %d disconnected:\n%s", want, run.Markdown())
+		}
+	}
+	f(caseFlood, QuickReturn.Flood, impatient{new(cursorRelay)}, QuickReturn.Flood.Readers)
+	f(caseLarge, QuickReturn.Large, new(cursorRelay), 0) // to leave is no disconnect
+}
+
+func TestOnlyTheBaseMayLeaveReadersBehind(t *testing.T) {
+	for name, want := range map[string]error{"sluice": runner.ErrFailed, baseName: nil} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := Backlog{Readers: 2, Rate: 100, Length: 20 * time.Millisecond, Limit: 5 * time.Second}
+			run, err := playBacklog(t, caseLarge, name, b, absent{new(cursorRelay)})
+			report := run.Markdown()
+			explained := strings.Contains(report, "no room") && strings.Contains(report, peakMemory.Name)
+			if !errors.Is(err, want) || !explained || strings.Contains(report, "| "+currentAfter.Name) {
+				t.Errorf("%v:\n%s", err, report)
+			}
+		})
+	}
+}
+
+func TestTheBaseRunsBesideTheRelayInEachCase(t *testing.T) {
+	o := QuickReturn
+	o.Servers = []string{"sluice", "nats"}
+	o.Cases = backlogCases
+	o.Base = "old/sluice"
+	b, err := o.Benchmark(new(runner.Options))
+	var got []string
+	for _, l := range b.Loads {
+		for _, s := range l.Servers {
+			got = append(got, l.Name+"/"+s.Name)
+		}
+	}
+	const want = "flood/sluice flood/base flood/nats large/sluice large/base large/nats"
+	if err != nil || strings.Join(got, " ") != want {
+		t.Error(got, err)
+	}
+}
+
+func TestAStreamsEventCountsOnlyWithItsWholeCursor(t *testing.T) {
+	const event = "data: {\"id\":\"bench-%010d-1\",\"data\":\"%s\"}\nid: %s"
+	text := fmt.Sprintf(event, load.Mark(0), strings.Repeat("id: ", 10_000), "whole\n\n")
+	text += fmt.Sprintf(event, load.Mark(1), "", "half")
+	r := &reader{expected: &topicLog{numbers: []int{0, 1}}}
+	err := readStream(bufio.NewReader(strings.NewReader(text)), r)
+	if s := r.snapshot(); !errors.Is(err, io.EOF) || s.next != 1 || string(r.position.text) != "whole" {
+		t.Errorf("%v after %d events, at %q", err, s.next, r.position.text)
+	}
+}
+
 func TestAReaderCountsWhatGoesWrong(t *testing.T) {
 	f := func(want faults, current bool, numbers ...int) {
 		t.Helper()
@@ -115,7 +219,7 @@ func TestAReaderCountsWhatGoesWrong(t *testing.T) {
 func TestNobodyIsCurrentWhileTheServerTakesNoEvents(t *testing.T) {
 	r := &reader{expected: new(topicLog)}
 	r.setOpen(true)
-	l := &returnLoad{rate: 100, began: time.Now()}
+	l := &returnLoad{rate: 100, total: 100, began: time.Now()}
 	for published, want := range map[int64]int{99: 1, 100: 0} {
 		l.published.Store(published)
 		if got := l.behind([]*reader{r}, l.began.Add(time.Second)); got != want {
@@ -131,6 +235,8 @@ func TestAReturnRefusesBadOptions(t *testing.T) {
 		"needs the server": func(o *Return) { o.Cases = []string{caseMove} },
 		"readers":          func(o *Return) { o.Readers = 1 },
 		"rate":             func(o *Return) { o.Rate = 0 },
+		"flood's rate":     func(o *Return) { o.Flood.Rate = 0 },
+		"second build":     func(o *Return) { o.Servers = []string{baseName} },
 		"negative":         func(o *Return) { o.Spread = -1 },
 	} {
 		o := QuickReturn

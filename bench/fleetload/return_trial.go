@@ -20,6 +20,7 @@ const (
 // returnTrial is one server in one round of a Return. It belongs to one goroutine.
 type returnTrial struct {
 	*runner.Trial
+	title      string // of the runner's load
 	options    *Return
 	contestant resumer
 
@@ -49,6 +50,9 @@ func (t *returnTrial) run(ctx context.Context, trial *runner.Trial) (err error) 
 		return err
 	}
 	t.Close(t.load.running.Wait)
+	if t.options.backlog != nil {
+		return t.catchUp(ctx, t.title)
+	}
 	if err := t.connect(ctx); err != nil {
 		return fmt.Errorf("connecting: %w", err)
 	}
@@ -75,13 +79,10 @@ func (t *returnTrial) run(ctx context.Context, trial *runner.Trial) (err error) 
 // connect measures the readers' first connections, without events.
 func (t *returnTrial) connect(ctx context.Context) error {
 	l := t.load
-	t.sendAway(ctx, absence{spread: t.options.Spread})
 	defer t.startProfile("connect")()
 	began := time.Now()
 	cpu, own := t.at.cpu(), ownCPU()
-	for i := range l.readers {
-		l.running.Go(func() { l.read(ctx, i) })
-	}
+	t.startReaders(ctx)
 	if err := t.await(ctx, t.options.Spread, t.notCurrent); err != nil {
 		return err
 	}
@@ -89,6 +90,15 @@ func (t *returnTrial) connect(ctx context.Context) error {
 	t.Record("connect", currentAfter.Time(time.Since(began)), returnCPU.Time(t.connecting),
 		readersCPU.Time(ownCPU()-own), failedAttempts.Of(float64(l.retries.Swap(0))))
 	return nil
+}
+
+// startReaders keeps the readers connected until ctx ends.
+func (t *returnTrial) startReaders(ctx context.Context) {
+	l := t.load
+	t.sendAway(ctx, absence{spread: t.options.Spread})
+	for i := range l.readers {
+		l.running.Go(func() { l.read(ctx, i) })
+	}
 }
 
 // stay starts publishing, and measures what connected readers cost.

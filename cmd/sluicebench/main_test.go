@@ -81,6 +81,10 @@ func TestCommandLine(t *testing.T) {
 	f("age --size 1KiB", exitUsage, "", "at least 1MiB")
 	f("age --window 0s", exitUsage, "", "at least 100ms")
 
+	f("return --only base", exitUsage, "", "needs the path of a second build")
+	f("return --base /nonexistent", exitFailed, "", "no such file")
+	f("return --flood-rate 0", exitUsage, "", "the flood's rate")
+
 	f("users --only redis", exitUsage, "", `no row or server is called "redis"`)
 
 	f("firehose --help", exitOK, "--quick", "")

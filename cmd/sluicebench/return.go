@@ -10,18 +10,25 @@ import (
 
 const returnHelp = `Disconnects 10,000 readers with TLS and signed tokens while events keep coming, and
 lets them resume. Measures the time until the last is current, the server's CPU time and
-the slowest question, and checks that no event is missing. A server takes about a minute
-in each of three rounds. Writes return.md to the --out directory.
+the slowest question, and checks that no event is missing. That takes a server about a
+minute in each of three rounds. Writes return.md to the --out directory.
 
 The servers are sluice, nats, centrifugo and centrifugo-redis, and on request
 sluice-cluster, which has two nodes. "make peers" installs the peers, except redis-server;
-missing ones are skipped. The first two cases run by default.
+missing ones are skipped. --base adds base. The first four cases run by default.
 
    away        The connections are reset, and the readers stay away for a while.
    restart     The server shuts down gracefully and starts again.
+   flood       200 readers of a flood stop reading for 2 s.
+   large       500 readers come back, and have missed three events of 900 kB.
    stragglers  As away, but the readers come back over 30 s.
    move        One node of sluice-cluster stops, and its readers go to the other.
 
+The cases flood and large each get a new server, and also report its peak of memory and
+how many readers it disconnected. They have their own sizes, and a limit of 30 s unless
+you set --limit. A round of both takes under 3 minutes for all servers.
+
+   sluicebench return --cases flood,large --base old/sluice
    sluicebench return --only sluice --teams --cases away,stragglers,restart
    sluicebench return --only sluice-cluster --cases away,move
    sluicebench return --only sluice --cases restart --env SLUICE_DRAIN=10s
@@ -32,9 +39,11 @@ func returnEntry() entry {
 	flags := []cli.Flag{
 		&cli.StringSliceFlag{Name: flagOnly, Usage: "run only these comma-separated `SERVERS`"},
 		&cli.StringSliceFlag{Name: "cases", Usage: "run these comma-separated `CASES`"},
+		&cli.StringFlag{Name: "base", Usage: "`PATH` to a second sluice binary to measure"},
 		&cli.IntFlag{Name: flagConsumers, Value: standard.Readers, Usage: "`N` readers"},
 		&cli.BoolFlag{Name: "teams", Usage: "let two readers in five follow a team instead of a session, which is 40 times the deliveries"},
 		&cli.FloatFlag{Name: "rate", Value: standard.Rate, Usage: "`N` events a second"},
+		&cli.FloatFlag{Name: "flood-rate", Value: standard.Flood.Rate, Usage: "`N` events a second in the case flood"},
 		&cmdline.DurationFlag{Name: "away", Value: standard.Away, Usage: "`DURATION` for which the readers stay away"},
 		&cmdline.DurationFlag{Name: "spread", Value: standard.Spread, Usage: "`DURATION` within which they come back"},
 		&cmdline.DurationFlag{Name: "limit", Value: standard.Limit, Usage: "`DURATION` after that until all must be current; it also bounds a shutdown"},
@@ -45,13 +54,20 @@ func returnEntry() entry {
 
 func returnBenchmark(cmd *cli.Command, common *runner.Options) (runner.Benchmark, error) {
 	o := sizes(common, fleetload.StandardReturn, fleetload.QuickReturn)
+	o.Base = cmd.String("base")
+	if err := findProgram(o.Base); err != nil {
+		return runner.Benchmark{}, err
+	}
 	o.Teams = cmd.Bool("teams")
 	applyFlag(cmd, flagOnly, cmd.StringSlice, &o.Servers)
 	applyFlag(cmd, "cases", cmd.StringSlice, &o.Cases)
 	applyFlag(cmd, flagConsumers, cmd.Int, &o.Readers)
 	applyFlag(cmd, "rate", cmd.Float, &o.Rate)
+	applyFlag(cmd, "flood-rate", cmd.Float, &o.Flood.Rate)
 	applyFlag(cmd, "away", cmd.Duration, &o.Away)
 	applyFlag(cmd, "spread", cmd.Duration, &o.Spread)
 	applyFlag(cmd, "limit", cmd.Duration, &o.Limit)
+	applyFlag(cmd, "limit", cmd.Duration, &o.Flood.Limit)
+	applyFlag(cmd, "limit", cmd.Duration, &o.Large.Limit)
 	return o.Benchmark(common)
 }
