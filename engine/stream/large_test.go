@@ -73,6 +73,17 @@ func (suffixed) AppendFrame(dst []byte, f Form, base []byte) []byte {
 	return append(append(dst, base...), byte(f))
 }
 
+func TestReplayLeavesNoFrameInALiveLargeEntry(t *testing.T) {
+	e := NewEntry(suffixed{}, make([]byte, LargeFrameBytes))
+	replayed := e.LargeFrameBy(nil, 1)
+	if e.dropFrames() {
+		t.Error("the entry has kept the frame")
+	}
+	if live := e.Frame(1); &live[0] != &replayed[0] {
+		t.Error("a live reader does not share it")
+	}
+}
+
 func TestLargeEntrySharesItsFramesWhetherLiveOrNot(t *testing.T) {
 	newEntry := func(fill byte) *Entry { return NewEntry(suffixed{}, bytes.Repeat([]byte{fill}, LargeFrameBytes)) }
 	e, other := newEntry('a'), newEntry('b')
