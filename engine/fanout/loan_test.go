@@ -114,3 +114,51 @@ func TestManySubscriptionsToALargeEventDoNotHoldUpTheLoop(t *testing.T) {
 		t.Errorf("%d frames arrived, want %d", got, subs)
 	}
 }
+
+func TestAReplayLeavesNoLargeFrameBehind(t *testing.T) {
+	e := simloop.New(simloop.Config{})
+	burst(e, 10, 1<<20)
+	before := liveHeap()
+	c := e.Connect("c", 0, simloop.Unlimited, true)
+	c.Socket.Forget = true
+	sub := subscription(t, "a", "all")
+	sub.Form = 1
+	c.Member.Subscribe(sub, fanout.Plan{All: true}, nil)
+	settle(t, e)
+	if grown := liveHeap() - before; !c.Complete || grown > 2<<20 {
+		t.Errorf("complete: %v; %d bytes are left", c.Complete, grown)
+	}
+	runtime.KeepAlive(e)
+}
+
+// The copy that saves the writes is reused at once, so no member may keep it.
+func TestAGroupGetsLargeAndSmallFramesInOneWrite(t *testing.T) {
+	e := simloop.New(simloop.Config{})
+	conns := codedGroup(t, e, 0, 3, fanout.Coding{})
+	conns[1].Socket.Room(1000)
+	var text []byte
+	for range 3 {
+		text = append(text, burst(e, 1, 100)...)
+		text = append(text, burst(e, 1, 70_000)...)
+		settle(t, e)
+	}
+	if writes := conns[0].Socket.Writes; writes != 3 {
+		t.Errorf("3 batches took %d writes", writes)
+	}
+	conns[1].Socket.Room(simloop.Unlimited)
+	settle(t, e)
+	for _, c := range conns {
+		wantText(t, c, text)
+	}
+}
+
+func TestASmallFrameAfterAHugeOneIsNoShortWrite(t *testing.T) {
+	e := simloop.New(simloop.Config{Limits: fanout.Limits{BatchBytes: 4 << 20}})
+	codedGroup(t, e, 0, 1, fanout.Coding{})
+	burst(e, 1, 1_100_000)
+	burst(e, 1, 100)
+	settle(t, e)
+	if s := e.Sets[0].Stats(); s.Writes != 1 || s.ShortWrite != 0 {
+		t.Errorf("%d of %d writes count as short", s.ShortWrite, s.Writes)
+	}
+}

@@ -39,6 +39,7 @@ type memory struct {
 	lists   map[listKey]*listCharge
 	key     []byte // scratch
 	batches batchPool
+	joined  []byte // spare memory for Batch.joined
 }
 
 func (mem *memory) init(limits Limits) { mem.batches.maxBytes = 2 * limits.WindowBytes }

@@ -12,7 +12,12 @@ func TestAFrameInPartsIsNeverInterrupted(t *testing.T) {
 		s := &fullSocket{room: room}
 		m := &Member{out: new(Output)}
 		m.out.Init(s)
-		m.SendParts([]byte("[head "), []byte("body"), []byte(" tail]"))
+		var joined []byte
+		if room%2 == 0 {
+			joined = []byte(frame)
+		}
+		m.SendParts([]byte("[head "), []byte("body"), []byte(" tail]"), joined)
+		clear(joined)
 		if got, want := m.out.UnsentBytes(), int64(len(frame)-room); got != want {
 			t.Errorf("with room for %d: %d bytes are unsent, want %d", room, got, want)
 		}
@@ -32,7 +37,7 @@ func TestAQueuedFrameInPartsCopiesOnlyItsHeadAndTail(t *testing.T) {
 	m.out.Init(s)
 	m.out.Send([]byte("[first]"))
 	head, body, tail := []byte("[head "), []byte("body"), []byte(" tail]")
-	m.SendParts(head, body, tail)
+	m.SendParts(head, body, tail, nil)
 	m.out.Send([]byte("[last]"))
 	for _, part := range [][]byte{head, body, tail} {
 		copy(part, strings.ToUpper(string(part)))

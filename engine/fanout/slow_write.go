@@ -64,12 +64,10 @@ func (m *Member) sendPiece(maxBytes int) {
 		piece.truncate(taken)
 	}
 	q.popRecords(len(piece.recs))
-	if len(piece.recs) > 0 {
-		s.stats.countWrite(piece)
-	}
+	s.stats.countWrite(piece)
 	if isShort {
 		begun := q.take(m.joined(), m.coding(), 0)
-		s.stats.countWrite(begun)
+		s.stats.countFrames(begun)
 		m.out.push(begun, taken-piece.len())
 	}
 	s.memory.batches.put(piece)

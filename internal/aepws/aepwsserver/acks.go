@@ -162,7 +162,7 @@ func (f *feed) redeliver(s *sub, e *entry) {
 		SubscriptionID: id, Attempt: attempt,
 	}
 	if e.isLarge() {
-		e.largeFrame(&d).send(s.peer)
+		e.largeFrame(&d).send(s.peer, nil)
 	} else {
 		s.peer.Send(aepws.AppendDeliveryFrame(make([]byte, 0, len(e.text)+len(e.id)+len(id)+frameBytes), e.text, &d))
 	}

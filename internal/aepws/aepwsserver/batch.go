@@ -36,6 +36,9 @@ type encoding struct {
 	joined []byte      // all of frames; may alias the only chunk
 	large  *largeFrame // follows frames; nil unless the last event is large
 
+	largeSent   bool   // to somebody
+	largeJoined []byte // see sendLarge
+
 	chunks [][]byte // chunks[:used] hold frames; the last of them has room
 	used   int
 	memory []byte
@@ -63,6 +66,8 @@ func (b *encoding) reset() {
 	b.frames = b.frames[:0]
 	b.joined = nil
 	b.large = nil
+	b.largeSent = false
+	b.largeJoined = b.largeJoined[:0]
 	b.used = 0
 	if b.lent || len(b.chunks) > batchBytes/chunkBytes {
 		clear(b.chunks)
@@ -195,7 +200,7 @@ func (b *batch) write(f *feed, peer *serve.Peer, mode deflate.Mode, first, to in
 	if small == to || peer.HasUnsent() {
 		return end
 	}
-	e.large.send(peer)
+	e.sendLarge(peer)
 	f.w.CountSaved(b.large.size() - e.large.size())
 	return to
 }

@@ -30,7 +30,7 @@
 // A batch is compressed at most once for each deflate.Mode, when the first member
 // needs it (B5). Replies and redeliveries are never compressed.
 //
-// No delivery copies the text of a large event (stream.LargeFrameBytes). Its frame
+// No socket copies the text of a large event (stream.LargeFrameBytes). Its frame
 // is a header, the shared text, and the subscription's own members (large.go).
 // Texts that were read from the log or compressed are found again while any
 // socket uses them, so they need no budget, and nobody waits for them. A reader

@@ -4,6 +4,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
@@ -61,11 +62,25 @@ func (l *largeFrame) size() int {
 	return len(l.header) + len(l.text) + len(l.delivery)
 }
 
-// send queues the frame behind everything that is unsent.
-func (l *largeFrame) send(peer *serve.Peer) {
+// send queues the frame behind everything that is unsent. joined is empty, or a copy of the
+// whole frame, which is borrowed until return.
+func (l *largeFrame) send(peer *serve.Peer, joined []byte) {
 	if !peer.Gone() {
-		peer.Member().SendParts(l.header, l.text, l.delivery)
+		peer.Member().SendParts(l.header, l.text, l.delivery, joined)
 	}
+}
+
+// sendLarge sends the encoding's large frame. From the second recipient on it writes from one
+// joined copy, which no socket keeps.
+func (e *encoding) sendLarge(peer *serve.Peer) {
+	l := e.large
+	if e.largeSent && len(e.largeJoined) == 0 && l.size() <= fanout.MaxJoinedBytes {
+		e.largeJoined = append(e.largeJoined, l.header...)
+		e.largeJoined = append(e.largeJoined, l.text...)
+		e.largeJoined = append(e.largeJoined, l.delivery...)
+	}
+	e.largeSent = true
+	l.send(peer, e.largeJoined)
 }
 
 // compressLarge returns e's frame compressed, or unchanged if that is no longer.

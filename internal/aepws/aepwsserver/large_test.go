@@ -288,6 +288,26 @@ func TestLargeAndSmallEventsSurviveShortWrites(t *testing.T) {
 }
 
 // Covers B5.
+func TestAGroupGetsALargeEventInAboutOneWriteEach(t *testing.T) {
+	r, publisher := newLargeRig(t)
+	var crowd []*largeReader
+	for range 10 {
+		w := r.openReader(0, "plain", everyOffer[0], "best_effort")
+		w.subscribe("")
+		w.Writes = 0
+		crowd = append(crowd, w)
+	}
+	publisher.publishPadded("e", 70_000)
+	writes := 0
+	for _, w := range crowd {
+		writes += w.Writes
+		w.wantIDs("e")
+	}
+	if writes > len(crowd)+2 {
+		t.Errorf("%d subscribers took %d writes", len(crowd), writes)
+	}
+}
+
 func TestAnEventOverTheLimitIsNotCompressed(t *testing.T) {
 	r, publisher := newLargeRig(t)
 	w := r.openReader(0, "plain", offerBatches, "best_effort")
