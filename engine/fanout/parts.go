@@ -5,7 +5,7 @@ import "slices"
 // SendParts is Output.Send for one frame that consists of head, body and tail. It is for a large
 // body that many frames have in common. body is shared from now on and must not change; head and
 // tail are borrowed until return. So is joined, which is empty or else has all three in one, and
-// then saves two writes; see MaxJoinedBytes.
+// then saves two writes; see PaysToJoin.
 func (m *Member) SendParts(head, body, tail, joined []byte) {
 	o := m.out
 	if o.streams {

@@ -36,7 +36,7 @@ type encoding struct {
 	joined []byte      // all of frames; may alias the only chunk
 	large  *largeFrame // follows frames; nil unless the last event is large
 
-	largeSent   bool   // to somebody
+	largeSends  int    // how many have got large
 	largeJoined []byte // see sendLarge
 
 	chunks [][]byte // chunks[:used] hold frames; the last of them has room
@@ -66,7 +66,7 @@ func (b *encoding) reset() {
 	b.frames = b.frames[:0]
 	b.joined = nil
 	b.large = nil
-	b.largeSent = false
+	b.largeSends = 0
 	b.largeJoined = b.largeJoined[:0]
 	b.used = 0
 	if b.lent || len(b.chunks) > batchBytes/chunkBytes {

@@ -70,16 +70,16 @@ func (l *largeFrame) send(peer *serve.Peer, joined []byte) {
 	}
 }
 
-// sendLarge sends the encoding's large frame. From the second recipient on it writes from one
+// sendLarge sends the encoding's large frame. Once it has had enough recipients, it writes from one
 // joined copy, which no socket keeps.
 func (e *encoding) sendLarge(peer *serve.Peer) {
 	l := e.large
-	if e.largeSent && len(e.largeJoined) == 0 && l.size() <= fanout.MaxJoinedBytes {
+	e.largeSends++
+	if len(e.largeJoined) == 0 && fanout.PaysToJoin(l.size(), e.largeSends) {
 		e.largeJoined = append(e.largeJoined, l.header...)
 		e.largeJoined = append(e.largeJoined, l.text...)
 		e.largeJoined = append(e.largeJoined, l.delivery...)
 	}
-	e.largeSent = true
 	l.send(peer, e.largeJoined)
 }
 
