@@ -55,6 +55,7 @@ type buffer struct {
 type size struct {
 	events int
 	bytes  int64
+	packed int64
 }
 
 // newBuffer returns the buffer of a session that is created by an event at
@@ -63,7 +64,16 @@ func newBuffer(name string, seq stream.Sequence) *buffer {
 	return &buffer{name: name, floor: stream.Sequence{Epoch: seq.Epoch, Seq: seq.Seq - 1}}
 }
 
-func (s *buffer) size() size { return size{s.order.count, s.bytes} }
+func (s *buffer) size() size { return size{s.order.count, s.bytes, s.order.packedBytes} }
+
+// entry returns the entry at a place. For one that is packed, see recordBlock.entry.
+func (s *buffer) entry(at place, l *Lender) *stream.Entry {
+	c := s.order.chunks[at.chunk]
+	if c.block != nil {
+		return c.block.entry(at.slot, s.name, l)
+	}
+	return c.slots[c.start+at.slot].entry
+}
 
 // put inserts e, which must already be appended to the log, and reports whether it did.
 // It skips e if an entry with the same deduplication key is buffered (R161), or if the
@@ -71,9 +81,9 @@ func (s *buffer) size() size { return size{s.order.count, s.bytes} }
 // full buffer drops its lowest entry to make room.
 func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 	if s.order.count >= limit {
-		if limit == 0 || e.Less(s.order.first().entry.Sequence) {
+		if limit == 0 || e.Less(s.order.first().Sequence) {
 			if !s.keys.has(key) {
-				s.raiseFloor(e)
+				s.raiseFloor(pointOf(e))
 			}
 			return false
 		}
@@ -83,6 +93,7 @@ func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 	}
 	if s.order.count >= limit {
 		s.trimFirst()
+		s.freeTrimmed()
 	}
 	s.settleLoss(e)
 	s.extendWhole(e)
@@ -95,10 +106,10 @@ func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 // The entry's key for detecting duplicates is forgotten too, so the same event may be
 // buffered again (R161).
 func (s *buffer) trimFirst() {
-	sl := s.order.removeFirst()
-	s.keys.remove(sl.key)
-	s.bytes -= entryBytes(sl.entry)
-	s.raiseFloor(sl.entry)
+	p, key, sizeBytes := s.order.removeFirst()
+	s.keys.remove(key)
+	s.bytes -= int64(sizeBytes) + SlotBytes
+	s.raiseFloor(p)
 }
 
 // trimAll is trimFirst for all entries, without reading any. The buffer is not empty.
@@ -111,11 +122,11 @@ func (s *buffer) trimAll() {
 	s.bytes = 0
 }
 
-// raiseFloor records the loss of e.
-func (s *buffer) raiseFloor(e *stream.Entry) {
-	s.lost, s.whole = max(s.lost, e.Pos()), false
-	if s.floor.Less(e.Sequence) {
-		s.floor = e.Sequence
+// raiseFloor records the loss of the entry at p.
+func (s *buffer) raiseFloor(p point) {
+	s.lost, s.whole = max(s.lost, p.pos), false
+	if s.floor.Less(p.Sequence) {
+		s.floor = p.Sequence
 	}
 }
 
@@ -124,9 +135,9 @@ func (s *buffer) conflictsWith(e *stream.Entry, key Key) bool {
 	if !s.keys.has(key) {
 		return false
 	}
-	for sl := range s.order.equal(e.Sequence) {
-		if sl.key == key {
-			return !bytes.Equal(sl.entry.Base(), e.Base())
+	for at := range s.order.equal(e.Sequence) {
+		if s.order.chunks[at.chunk].key(at.slot) == key {
+			return !bytes.Equal(s.entry(at, nil).Base(), e.Base())
 		}
 	}
 	return true
@@ -152,7 +163,7 @@ func (s *buffer) exhausted(r stream.Sequence, before stream.Pos) (bool, stream.S
 	}
 	_, first := s.order.firstBefore(place{}, before)
 	switch {
-	case first == nil:
+	case first.isNone():
 		return true, s.floor.Next()
 	case r.Next().Less(first.Sequence):
 		return true, first.Sequence

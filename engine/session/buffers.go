@@ -88,11 +88,13 @@ type Buffers struct {
 	holders [Shards]holders // apart from the shards, which every insert writes to
 	dropped record
 	index   index
+	packing packing
 
 	// Atomic. Changed under the shard lock of the entry they count.
 	sessions atomic.Int64
 	events   atomic.Int64
 	bytes    atomic.Int64
+	packed   atomic.Int64 // see PackedBytes
 
 	lastLoss atomic.Uint64 // a stream.Pos; changed under evict
 	lastHole atomic.Uint64 // a stream.Pos; see NoteSparseLog
@@ -281,6 +283,9 @@ func (b *Buffers) countLocked(before, after size) {
 	}
 	if d := after.bytes - before.bytes; d != 0 {
 		b.bytes.Add(d)
+	}
+	if d := after.packed - before.packed; d != 0 {
+		b.packed.Add(d)
 	}
 }
 

@@ -67,16 +67,36 @@
 // their search keys. A filter is described as sets of search keys: a matching event has
 // a key from each set. The package's only timer frees that index when it is unused.
 //
+// # Many buffered events
+//
+// Each garbage collection visits every entry and its text, and a full relay has millions. So an
+// owner may call [Buffers.Pack], which copies the small entries that have left the log into
+// blocks without pointers. A session's sorted list then has two kinds of chunks:
+//
+//	oldest                                                        newest
+//	[ packed chunk ]       [ packed chunk ]       [ loose chunk        ]
+//	  slots, records         slots, records         |    |    |    |
+//	  (3 objects)            (3 objects)            e    e    e    e   (2 objects each)
+//
+// New entries go into a loose chunk. Once enough of its first entries have left the log, they
+// become a packed chunk before it. A session that never has such a run stays as it is, and so
+// does one whose entries are trimmed sooner. A block's records never change. An entry that is
+// large, or that arrives late and belongs inside a block, stays an object that the block refers to.
+//
+// A reader gets an equal copy of a packed entry, so it must compare entries by their Pos. One
+// that only matches or describes them can borrow them from a [Lender] instead.
+//
 // # Concurrency
 //
 // Any goroutine may call the methods of Buffers. A Replay or a Merge belongs to one
 // reader. The package calls no protocol code, except an event's AppendKeys and
-// AppendKindKeys, and the functions that it is given.
+// AppendKindKeys, a Packer, and the functions that it is given.
 //
 // Locks are taken in this order, and no more than three at a time:
 //
 //	Buffers.evict -> shard.mu -> log | record.mu | what Protect and Expire call
 //	index.mu -> shard.mu
+//	packing.mu -> shard.mu
 //
 // The alternatives are never held together. Creating or evicting a session needs
 // Buffers.evict; all else needs one shard's lock.
@@ -98,6 +118,9 @@
 //   - SESSION-7: a block of the index lists every entry in its range of positions that
 //     is still held, by SESSION-1. Entries are always read from the buffers, so trims
 //     and deletions need not update the index.
+//   - SESSION-8: a packed entry counts as many bytes as before. A new block takes no more
+//     memory than its entries count, but for one record. Only a session's first block has
+//     records of trimmed entries, and at most minDeadBytes or 1/deadShare of the session.
 //
 // The specification is the relay contract: sections 7 (R160 to R175) and 8 (R190, R192,
 // R193), R423 for a replay that trimming overtakes, and R470, R471 and R473 for what
@@ -108,4 +131,9 @@
 //   - Prefetching memory within each insert, or for the next 16 entries to be dropped:
 //     neither gains beyond the noise. Warm does gain, because it knows a whole batch of
 //     new keys.
+//   - Slots without pointers in all chunks: they take twice the memory and more CPU time, also
+//     in sessions that are never packed.
+//   - Blocks that several sessions share: evicting or deleting one would leave its bytes there.
+//   - Counting a packed entry's real size: eviction would depend on timing, and a restart would
+//     refill fewer events.
 package session

@@ -41,13 +41,15 @@ func (s *buffer) ending() *ending {
 	n := &ending{unknown: max(s.lost, s.lastHole), created: s.created}
 	var keys []uint64
 	left := maxEndingEntries
-	for _, c := range slices.Backward(s.order.chunks) {
+	var l Lender
+	for i, c := range slices.Backward(s.order.chunks) {
 		if left <= 0 {
 			n.unknown = max(n.unknown, c.high)
 			continue
 		}
-		for _, sl := range slices.Backward(c.live()) {
-			e := sl.entry
+		for j := c.len() - 1; j >= 0; j-- {
+			l.reuse()
+			e := s.entry(place{i, j}, &l)
 			kinded, ok := e.Event.(KindedEvent)
 			mayBeResent := s.hasPrior && !s.prior.Less(e.Sequence)
 			if ok = ok && left > 0 && !e.Less(s.floor) && !mayBeResent; ok {
@@ -76,8 +78,8 @@ func (n *ending) add(s *buffer, e *stream.Entry, keys []uint64) bool {
 	if n.isLate(e) || len(n.marks)+len(keys) > maxEndingKeys {
 		return false
 	}
-	for sl := range s.order.equal(e.Sequence) {
-		if sl.entry != e {
+	for _, p := range s.order.equal(e.Sequence) {
+		if p.pos != e.Pos() {
 			return false
 		}
 	}

@@ -148,6 +148,7 @@ func (b *Buffers) trimOldestLocked(target int64) (n int, found bool) {
 		for ; n < trimRun && s.order.count > 0 && before.bytes-s.bytes < spare; n++ {
 			s.trimFirst()
 		}
+		s.freeTrimmed()
 		b.countLocked(before, s.size())
 		sh.noteLossLocked(s)
 		if s.order.count == 0 {

@@ -83,8 +83,8 @@ func (b *Buffers) LocateExpired(session string, seq stream.Sequence) stream.Pos 
 // endsAtHighest reports whether the latest write was not the first, and is the only entry at
 // the highest sequence.
 func (s *buffer) endsAtHighest() bool {
-	for earliest := range s.order.equal(s.highest()) {
-		return earliest.entry.Pos() == s.written && s.written != s.created
+	for _, earliest := range s.order.equal(s.highest()) {
+		return earliest.pos == s.written && s.written != s.created
 	}
 	return false
 }

@@ -8,7 +8,7 @@ func (b *Buffers) First(session string) *stream.Entry {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if s := sh.sessions[session]; s != nil && s.order.count > 0 {
-		return s.order.first().entry
+		return s.entry(place{}, nil)
 	}
 	return nil
 }

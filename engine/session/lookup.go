@@ -32,8 +32,8 @@ func (b *Buffers) Entry(session string, seq stream.Sequence) *stream.Entry {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if s := sh.sessions[session]; s != nil {
-		for sl := range s.order.equal(seq) {
-			return sl.entry
+		for at := range s.order.equal(seq) {
+			return s.entry(at, nil)
 		}
 	}
 	return nil
@@ -41,7 +41,8 @@ func (b *Buffers) Entry(session string, seq stream.Sequence) *stream.Entry {
 
 // Contains reports whether match accepts one of a session's buffered events, and how many
 // it tried. It tries at most limit events, from the highest sequence down. match runs
-// under a lock and must not use the buffers. Any goroutine.
+// under a lock and must not use the buffers. It may keep nothing of a packed event. Any
+// goroutine.
 func (b *Buffers) Contains(session string, limit int, match func(stream.Event) bool) (found bool, tried int) {
 	sh := b.shard(session)
 	sh.mu.Lock()
@@ -50,12 +51,14 @@ func (b *Buffers) Contains(session string, limit int, match func(stream.Event) b
 	if s == nil {
 		return false, 0
 	}
-	for _, c := range slices.Backward(s.order.chunks) {
-		for _, sl := range slices.Backward(c.live()) {
+	var l Lender
+	for i, c := range slices.Backward(s.order.chunks) {
+		for j := c.len() - 1; j >= 0; j-- {
 			if found || tried >= limit {
 				return found, tried
 			}
-			found = match(sl.entry.Event)
+			l.reuse()
+			found = match(s.entry(place{i, j}, &l).Event)
 			tried++
 		}
 	}

@@ -99,7 +99,7 @@ func (s *buffer) settleLoss(e *stream.Entry) {
 	if s.loss.pending == 0 || !s.highest().Next().Less(e.Sequence) {
 		return
 	}
-	if last := s.order.last(); e.Seq > 0 || last == nil || last.entry.Pos() < s.loss.pending {
+	if e.Seq > 0 || s.order.top.pos < s.loss.pending {
 		s.loss.pending, s.loss.upTo = 0, e.Sequence
 	}
 }
@@ -115,7 +115,7 @@ func (s *buffer) holeBefore(p point) bool {
 	}
 	previous := s.floor
 	if at := s.order.above(point{p.Sequence, p.pos - 1}); at.slot > 0 {
-		previous = s.order.chunks[at.chunk].live()[at.slot-1].entry.Sequence
+		previous = s.order.chunks[at.chunk].point(at.slot - 1).Sequence
 	}
 	return previous.Next().Less(p.Sequence)
 }
@@ -128,7 +128,7 @@ func (s *buffer) noteHoleAbove(e *stream.Entry) {
 		return
 	}
 	_, next := s.order.firstBefore(s.order.above(pointOf(e)), e.Pos())
-	if next != nil && s.holeBefore(pointOf(next)) {
-		s.lastHole = max(s.lastHole, next.Pos())
+	if !next.isNone() && s.holeBefore(next) {
+		s.lastHole = max(s.lastHole, next.pos)
 	}
 }

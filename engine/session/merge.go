@@ -181,14 +181,14 @@ func (m *Merge) open(b *Buffers, c cursor) Step {
 		return Step{Gap: gap, Session: name, Earliest: past.highest.Next()}
 	}
 	step := Step{Gap: s.lost >= m.from, Session: name, Earliest: s.floor.Next()}
-	if first := s.order.first(); first != nil {
-		step.Earliest = first.entry.Sequence
+	if first := s.order.first(); !first.isNone() {
+		step.Earliest = first.Sequence
 	}
 	next, lowest, scanned := c.seek(s, m.from, m.before)
 	step.Scanned = scanned
-	if next != nil {
+	if !next.isNone() {
 		c.shard = sh
-		c.next, c.lowest = pointOf(next), pointOf(lowest)
+		c.next, c.lowest = next, lowest
 		c.last = s.order.lastBefore(m.before).Sequence
 		heap.Push(&m.cursors, &c)
 	}
@@ -211,10 +211,12 @@ func (m *Merge) advance() (step Step) {
 		c.holeReported = c.next.pos
 		return Step{Gap: true, Session: c.name, Earliest: c.next.Sequence}
 	}
-	var next, lowest *stream.Entry
+	var next, lowest point
 	if _, held := s.order.find(c.lowest); held {
 		at, _ := s.order.find(c.next)
-		_, step.Entry = s.order.firstBefore(at, m.before)
+		if at, p := s.order.firstBefore(at, m.before); !p.isNone() {
+			step.Entry = s.entry(at, nil)
+		}
 		step.Session = c.name
 		next, lowest, step.Scanned = c.seek(s, c.next.pos+1, m.before)
 	} else {
@@ -222,12 +224,12 @@ func (m *Merge) advance() (step Step) {
 		step = Step{Gap: true, Session: c.name, Earliest: c.last.Next()}
 		next, lowest, step.Scanned = s.order.arrived(c.next.pos, m.before)
 	}
-	if next == nil {
+	if next.isNone() {
 		heap.Pop(&m.cursors)
 		return step
 	}
 	step.Earliest = lowest.Sequence
-	c.next, c.lowest = pointOf(next), pointOf(lowest)
+	c.next, c.lowest = next, lowest
 	heap.Fix(&m.cursors, 0)
 	return step
 }

@@ -137,13 +137,13 @@ func (sh *shard) noteLossLocked(s *buffer) { sh.lost = max(sh.lost, s.lost, s.la
 // an index search, seek first advances from to the next result. It skips nothing up to
 // the session's last hole, because a hole is reported only when the cursor reaches the
 // entry after it.
-func (c *cursor) seek(s *buffer, from, before stream.Pos) (first, lowest *stream.Entry, scanned int) {
+func (c *cursor) seek(s *buffer, from, before stream.Pos) (first, lowest point, scanned int) {
 	if c.narrowed && from > s.lastHole {
 		for len(c.wanted) > 0 && c.wanted[0].before <= from {
 			c.wanted = c.wanted[1:]
 		}
 		if len(c.wanted) == 0 {
-			return nil, nil, 0
+			return point{}, point{}, 0
 		}
 		from = max(from, c.wanted[0].from)
 	}

@@ -23,7 +23,7 @@ type slot struct {
 	key   Key
 }
 
-// point is the place of an entry in the order (SESSION-2).
+// point is the place of an entry in the order (SESSION-2). With pos 0 it names no entry.
 type point struct {
 	stream.Sequence
 	pos stream.Pos
@@ -31,13 +31,15 @@ type point struct {
 
 func pointOf(e *stream.Entry) point { return point{e.Sequence, e.Pos()} }
 
-// below reports whether p is strictly below the point of e.
-func (p point) below(e *stream.Entry) bool {
-	switch p.Compare(e.Sequence) {
+func (p point) isNone() bool { return p.pos == 0 }
+
+// below reports whether p is strictly below q.
+func (p point) below(q point) bool {
+	switch p.Compare(q.Sequence) {
 	case -1:
 		return true
 	case 0:
-		return p.pos < e.Pos()
+		return p.pos < q.pos
 	}
 	return false
 }
@@ -55,42 +57,40 @@ type ordered struct {
 	top   point
 	count int
 	mixed bool // an entry was inserted below another: Pos may not ascend
+
+	inBlocks    int   // how many of count are in packed chunks
+	packedBytes int64 // see Buffers.PackedBytes
 }
 
-// place is an index into the list. Slot len(live) of a chunk is the same place
+// place is an index into the list. Slot len() of a chunk is the same place
 // as slot 0 of the next one.
 type place struct{ chunk, slot int }
 
-// first returns the lowest slot, nil if there is none.
-func (o *ordered) first() *slot {
+// first returns the lowest point, or none.
+func (o *ordered) first() point {
 	if o.count == 0 {
-		return nil
+		return point{}
 	}
-	return &o.chunks[0].live()[0]
+	return o.chunks[0].point(0)
 }
 
-// last returns the highest slot, nil if there is none.
-func (o *ordered) last() *slot {
-	if o.count == 0 {
-		return nil
-	}
-	return &o.tail.slots[len(o.tail.slots)-1]
-}
+// last returns the place of the highest entry. The list must not be empty.
+func (o *ordered) last() place { return place{len(o.chunks) - 1, o.tail.len() - 1} }
 
 // above returns the position in the list of the first slot that sorts after p. If that
 // slot begins a chunk, the position is given as the end of the previous chunk, if there
 // is one. The list must not be empty.
 func (o *ordered) above(p point) place {
 	c := len(o.chunks) - 1
-	if !p.below(o.last().entry) {
-		return place{c, len(o.tail.live())}
+	if !p.below(o.top) {
+		return place{c, o.tail.len()}
 	}
-	c = searchFromEnd(c+1, func(i int) bool { return p.below(o.chunks[i].live()[0].entry) })
+	c = searchFromEnd(c+1, func(i int) bool { return p.below(o.chunks[i].point(0)) })
 	if c == 0 {
 		return place{}
 	}
-	live := o.chunks[c-1].live()
-	return place{c - 1, searchFromEnd(len(live), func(i int) bool { return p.below(live[i].entry) })}
+	in := o.chunks[c-1]
+	return place{c - 1, searchFromEnd(in.len(), func(i int) bool { return p.below(in.point(i)) })}
 }
 
 // searchFromEnd is like sort.Search, but searches backwards from n in doubling steps.
@@ -113,13 +113,13 @@ func (o *ordered) find(p point) (place, bool) {
 		return place{}, false
 	}
 	at := o.above(point{p.Sequence, p.pos - 1})
-	if at.slot == len(o.chunks[at.chunk].live()) {
+	if at.slot == o.chunks[at.chunk].len() {
 		at = place{at.chunk + 1, 0}
 	}
 	if at.chunk == len(o.chunks) {
 		return at, false
 	}
-	return at, pointOf(o.chunks[at.chunk].live()[at.slot].entry) == p
+	return at, o.chunks[at.chunk].point(at.slot) == p
 }
 
 // insert adds s at its place. No slot has the same point.
@@ -128,112 +128,127 @@ func (o *ordered) insert(s slot) {
 		o.tail = newChunk(firstSlots)
 		o.chunks = append(o.chunks, o.tail)
 	}
-	c := o.tail
-	at := place{len(o.chunks) - 1, len(c.live())}
-	if o.count == 0 || o.top.below(s.entry) {
-		o.top = pointOf(s.entry)
+	c, p := o.tail, pointOf(s.entry)
+	at := place{len(o.chunks) - 1, c.len()}
+	if o.count == 0 || o.top.below(p) {
+		o.top = p
 	} else {
-		at = o.above(pointOf(s.entry))
+		at = o.above(p)
 		c = o.chunks[at.chunk]
 		o.mixed = true
 	}
-	if !c.reserve(at.slot) {
+	// An entry that goes into a block is never packed, so the list does not grow through one.
+	if (c.block != nil && o.isEnd(at)) || !c.reserve(at.slot) {
 		c, at.slot = o.split(at)
 		o.tail = o.chunks[len(o.chunks)-1]
 	}
 	c.insert(at.slot, s)
 	o.count++
+	if c.block != nil {
+		o.inBlocks++
+	}
 }
 
-// split makes room for an insert at a place in a full chunk, and returns the chunk and
+// isEnd reports whether a place is before or after all entries.
+func (o *ordered) isEnd(at place) bool {
+	return at == place{} || at == place{len(o.chunks) - 1, o.tail.len()}
+}
+
+// split makes room for an insert at a place in a chunk that has none, and returns the chunk and
 // the index at which to insert. It normally splits the chunk in half. At either end of
 // the list it adds an empty chunk instead, so that inserting in ascending or descending
 // order leaves the chunks full.
 func (o *ordered) split(at place) (*chunk, int) {
 	c := o.chunks[at.chunk]
-	live := c.live()
-	switch {
-	case at.chunk == len(o.chunks)-1 && at.slot == len(live):
-		fresh := newChunk(chunkSlots)
-		o.chunks = append(o.chunks, fresh)
-		return fresh, 0
-	case at == place{}:
-		fresh := newChunk(chunkSlots)
-		fresh.slots = fresh.slots[:chunkSlots]
-		fresh.start = chunkSlots // grows downwards
+	if !o.isEnd(at) {
+		half := c.len() / 2
+		right := c.splitOff(half)
+		o.chunks = slices.Insert(o.chunks, at.chunk+1, right)
+		if at.slot <= half {
+			return c, at.slot
+		}
+		return right, at.slot - half
+	}
+	room := chunkSlots
+	if c.block != nil { // the session has been quiet, and may get few more entries
+		room = firstSlots
+	}
+	fresh := newChunk(room)
+	if at == (place{}) {
+		fresh.slots = fresh.slots[:room]
+		fresh.start = room // grows downwards
 		o.chunks = slices.Insert(o.chunks, 0, fresh)
-		return fresh, 0
+	} else {
+		o.chunks = append(o.chunks, fresh)
 	}
-	half := len(live) / 2
-	right := newChunk(chunkSlots)
-	right.slots = append(right.slots, live[half:]...)
-	clear(live[half:])
-	c.slots = c.slots[:c.start+half]
-	c.low, right.low = c.lowest(), right.lowest()
-	c.high, right.high = c.highest(), right.highest()
-	o.chunks = slices.Insert(o.chunks, at.chunk+1, right)
-	if at.slot <= half {
-		return c, at.slot
-	}
-	return right, at.slot - half
+	return fresh, 0
 }
 
-// removeFirst takes the lowest slot out. The list is not empty.
-func (o *ordered) removeFirst() slot {
+// removeFirst takes the lowest entry out, and returns its point, key and SizeBytes. The list is
+// not empty.
+func (o *ordered) removeFirst() (p point, key Key, sizeBytes int32) {
 	c := o.chunks[0]
-	s := c.slots[c.start]
-	c.slots[c.start] = slot{}
-	c.start++
+	if c.block != nil {
+		var sl packedSlot
+		sl, sizeBytes = c.block.removeFirst()
+		p, key = sl.point, sl.key
+		o.inBlocks--
+		o.packedBytes -= sl.packedBytes()
+	} else {
+		s := c.slots[c.start]
+		p, key, sizeBytes = pointOf(s.entry), s.key, s.entry.SizeBytes
+		c.slots[c.start] = slot{}
+		c.start++
+	}
 	o.count--
 	switch {
 	case o.count == 0:
 		*o = ordered{}
-	case c.start == len(c.slots):
+	case c.len() == 0:
 		o.chunks = slices.Delete(o.chunks, 0, 1)
 	}
-	return s
+	return p, key, sizeBytes
 }
 
 // firstBefore returns the first entry, starting at place at, whose log position is
-// below before, and its place. It returns nil if there is none. Chunks that hold only
+// below before: its place and its point, which may be none. Chunks that hold only
 // later entries are skipped whole.
-func (o *ordered) firstBefore(at place, before stream.Pos) (place, *stream.Entry) {
+func (o *ordered) firstBefore(at place, before stream.Pos) (place, point) {
 	for ; at.chunk < len(o.chunks); at = (place{at.chunk + 1, 0}) {
 		c := o.chunks[at.chunk]
 		if c.low >= before {
 			continue
 		}
-		for live := c.live(); at.slot < len(live); at.slot++ {
-			if e := live[at.slot].entry; e.Pos() < before {
-				return at, e
+		for ; at.slot < c.len(); at.slot++ {
+			if p := c.point(at.slot); p.pos < before {
+				return at, p
 			}
 		}
 	}
-	return at, nil
+	return at, point{}
 }
 
-// lastBefore returns the highest entry whose position is below before, nil if
-// there is none.
-func (o *ordered) lastBefore(before stream.Pos) *stream.Entry {
+// lastBefore returns the highest point whose position is below before, or none.
+func (o *ordered) lastBefore(before stream.Pos) point {
 	for _, c := range slices.Backward(o.chunks) {
 		if c.low >= before {
 			continue
 		}
-		for _, s := range slices.Backward(c.live()) {
-			if s.entry.Pos() < before {
-				return s.entry
+		for i := c.len() - 1; i >= 0; i-- {
+			if p := c.point(i); p.pos < before {
+				return p
 			}
 		}
 	}
-	return nil
+	return point{}
 }
 
-// equal yields the slots at seq, in arrival order.
-func (o *ordered) equal(seq stream.Sequence) iter.Seq[slot] {
-	return func(yield func(slot) bool) {
+// equal yields the places and points of the entries at seq, in arrival order.
+func (o *ordered) equal(seq stream.Sequence) iter.Seq2[place, point] {
+	return func(yield func(place, point) bool) {
 		for at, _ := o.find(point{seq, 1}); at.chunk < len(o.chunks); at = (place{at.chunk + 1, 0}) {
-			for _, s := range o.chunks[at.chunk].live()[at.slot:] {
-				if s.entry.Sequence != seq || !yield(s) {
+			for c := o.chunks[at.chunk]; at.slot < c.len(); at.slot++ {
+				if p := c.point(at.slot); p.Sequence != seq || !yield(at, p) {
 					return
 				}
 			}
@@ -242,31 +257,31 @@ func (o *ordered) equal(seq stream.Sequence) iter.Seq[slot] {
 }
 
 // arrived considers the entries with from <= Pos < before. It returns the one that
-// arrived first and the one with the lowest sequence, or nil if there are none. If all
-// entries arrived in order, it uses binary search. Otherwise it scans, and scanned
-// counts the chunks and slots examined.
-func (o *ordered) arrived(from, before stream.Pos) (first, lowest *stream.Entry, scanned int) {
+// arrived first and the one with the lowest sequence, or none. If all entries arrived
+// in order, it uses binary search. Otherwise it scans, and scanned counts the chunks
+// and slots examined.
+func (o *ordered) arrived(from, before stream.Pos) (first, lowest point, scanned int) {
 	if !o.mixed {
-		c := sort.Search(len(o.chunks), func(i int) bool { return o.chunks[i].high >= from })
-		if c == len(o.chunks) {
-			return nil, nil, 0
+		i := sort.Search(len(o.chunks), func(i int) bool { return o.chunks[i].high >= from })
+		if i == len(o.chunks) {
+			return point{}, point{}, 0
 		}
-		live := o.chunks[c].live()
-		e := live[sort.Search(len(live), func(i int) bool { return live[i].entry.Pos() >= from })].entry
-		if e.Pos() >= before {
-			return nil, nil, 0
+		c := o.chunks[i]
+		p := c.point(sort.Search(c.len(), func(i int) bool { return c.point(i).pos >= from }))
+		if p.pos >= before {
+			return point{}, point{}, 0
 		}
-		return e, e, 0
+		return p, p, 0
 	}
 	for _, c := range o.chunks {
 		if c.high < from || c.low >= before {
 			continue
 		}
-		scanned += len(c.live())
-		for _, s := range c.live() {
-			if p := s.entry.Pos(); from <= p && p < before {
-				first, before = s.entry, p
-				if lowest == nil {
+		scanned += c.len()
+		for i := range c.len() {
+			if p := c.point(i); from <= p.pos && p.pos < before {
+				first, before = p, p.pos
+				if lowest.isNone() {
 					lowest = first
 				}
 			}

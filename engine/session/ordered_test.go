@@ -9,17 +9,18 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// checkOrdered checks a list's content and what its chunks promise.
-func checkOrdered(t testing.TB, o *ordered, want []slot) {
+// checkOrdered checks a session's list and what its chunks promise.
+func checkOrdered(t testing.TB, s *buffer, want []slot) {
 	t.Helper()
+	o := &s.order
 	var got []slot
+	inBlocks, packedBytes := 0, int64(0)
 	for i, c := range o.chunks {
-		live := c.live()
-		if len(live) == 0 || cap(c.slots) > chunkSlots {
-			t.Fatalf("chunk %d has %d slots of %d", i, len(live), cap(c.slots))
+		if c.len() == 0 || c.len() > chunkSlots || cap(c.slots) > chunkSlots {
+			t.Fatalf("chunk %d has %d slots of %d", i, c.len(), cap(c.slots))
 		}
-		if c.low > c.lowest() {
-			t.Fatalf("chunk %d: low %d is above position %d", i, c.low, c.lowest())
+		if c.low > c.lowest() || c.high < c.highest() {
+			t.Fatalf("chunk %d: %d to %d does not cover %d to %d", i, c.low, c.high, c.lowest(), c.highest())
 		}
 		all := c.slots[:cap(c.slots)]
 		for j, s := range all {
@@ -27,12 +28,25 @@ func checkOrdered(t testing.TB, o *ordered, want []slot) {
 				t.Fatalf("chunk %d keeps a removed entry in slot %d", i, j)
 			}
 		}
-		got = append(got, live...)
+		if c.block != nil {
+			checkBlock(t, c.block)
+			inBlocks += c.len()
+			packedBytes += c.block.packedBytes()
+		}
+		for j := range c.len() {
+			got = append(got, slot{s.entry(place{i, j}, nil), c.key(j)})
+		}
+	}
+	if inBlocks != o.inBlocks || packedBytes != o.packedBytes {
+		t.Fatalf("blocks have %d entries and %d bytes, not %d and %d", inBlocks, packedBytes, o.inBlocks, o.packedBytes)
 	}
 	if n := len(got); n > 0 && (o.tail != o.chunks[len(o.chunks)-1] || o.top != pointOf(got[n-1].entry)) {
 		t.Fatalf("the tail, or its point %v, is not the last", o.top)
 	}
-	if !slices.Equal(got, want) || o.count != len(want) {
+	equal := func(a, b slot) bool {
+		return a == b || (inBlocks > 0 && a.key == b.key && alike(a.entry, b.entry))
+	}
+	if !slices.EqualFunc(got, want, equal) || o.count != len(want) {
 		t.Fatalf("%d slots, count %d, want %d: not as the model", len(got), o.count, len(want))
 	}
 }
@@ -64,12 +78,13 @@ func TestOrdered(t *testing.T) {
 		"inwards":    func(i int) int64 { return int64((i%2*2 - 1) * (n - i)) },
 	} {
 		for _, keep := range []int{1, 3, 90, 300, n} {
-			var o ordered
+			var b buffer
+			o := &b.order
 			var want []slot
 			for _, e := range positioned(n, seq) {
 				s := slot{e, keyOf(uint64(e.Pos()))}
 				if len(want) >= keep && !e.Less(want[0].entry.Sequence) {
-					if got := o.removeFirst(); got != want[0] {
+					if got, key, _ := o.removeFirst(); got != pointOf(want[0].entry) || key != want[0].key {
 						t.Fatalf("%s: removed %+v, want %+v", name, got, want[0])
 					}
 					want = want[1:]
@@ -77,7 +92,7 @@ func TestOrdered(t *testing.T) {
 				if len(want) < keep {
 					o.insert(s)
 					i, _ := slices.BinarySearchFunc(want, pointOf(e), func(s slot, p point) int {
-						if p.below(s.entry) {
+						if p.below(pointOf(s.entry)) {
 							return 1
 						}
 						return -1
@@ -85,16 +100,16 @@ func TestOrdered(t *testing.T) {
 					want = slices.Insert(want, i, s)
 				}
 				if e.Pos()%61 == 0 {
-					checkOrdered(t, &o, want)
-					checkSearch(t, rnd, &o, want)
+					checkOrdered(t, &b, want)
+					checkSearch(t, rnd, o, want)
 				}
 			}
-			checkOrdered(t, &o, want)
+			checkOrdered(t, &b, want)
 			for len(want) > 0 {
 				o.removeFirst()
 				want = want[1:]
 			}
-			checkOrdered(t, &o, nil)
+			checkOrdered(t, &b, nil)
 		}
 	}
 }
@@ -108,21 +123,21 @@ func checkSearch(t *testing.T, rnd *rand.Rand, o *ordered, want []slot) {
 			p = pointOf(want[rnd.IntN(len(want))].entry)
 		}
 		before := stream.Pos(rnd.IntN(3000) + 1)
-		i := slices.IndexFunc(want, func(s slot) bool { return pointOf(s.entry) == p || p.below(s.entry) })
+		i := slices.IndexFunc(want, func(s slot) bool { return pointOf(s.entry) == p || p.below(pointOf(s.entry)) })
 		place, found := o.find(p)
 		if wantFound := i >= 0 && pointOf(want[i].entry) == p; found != wantFound {
 			t.Fatalf("find %v: %v, want %v", p, found, wantFound)
 		}
 		isBefore := func(s slot) bool { return s.entry.Pos() < before }
-		var first, last *stream.Entry
+		var first, last point
 		if i >= 0 {
 			if j := slices.IndexFunc(want[i:], isBefore); j >= 0 {
-				first = want[i+j].entry
+				first = pointOf(want[i+j].entry)
 			}
 		}
 		for _, s := range want {
 			if isBefore(s) {
-				last = s.entry
+				last = pointOf(s.entry)
 			}
 		}
 		if _, got := o.firstBefore(place, before); got != first {

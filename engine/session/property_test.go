@@ -23,6 +23,8 @@ type trial struct {
 	recent  []Key
 	replays []*trialReplay
 
+	packEvery int // steps, on average; 0 for never
+
 	gaps, exhausted, delivered int // how much the trial has seen
 }
 
@@ -42,6 +44,9 @@ func newTrial(t testing.TB, cfg Config, names int, seqs int64, pick func(int) in
 
 // step runs one operation.
 func (tr *trial) step() {
+	if tr.packEvery > 0 && tr.pick(tr.packEvery) == 0 {
+		tr.pack()
+	}
 	switch op := tr.pick(20); {
 	case op < 14:
 		tr.put()
@@ -49,6 +54,16 @@ func (tr *trial) step() {
 		tr.next(tr.pick(len(tr.replays)))
 	default:
 		tr.start()
+	}
+}
+
+// pack packs every entry at once if it does so at each step, and otherwise only some runs.
+func (tr *trial) pack() {
+	always := func(int) bool { return true }
+	if tr.packEvery == 1 {
+		tr.b.pack(framePacker{}, tr.b.log.Next(), 1, always)
+	} else {
+		tr.b.pack(framePacker{}, tr.b.log.Oldest(), 1+tr.pick(minRun), always)
 	}
 }
 
@@ -70,7 +85,7 @@ func (tr *trial) put() {
 	case 1:
 		seq.Seq = tr.seqs - 1 - seq.Seq
 	}
-	e := newEntry(tr.name(), seq, tr.pick(300))
+	e := newFramed(tr.name(), seq, tr.pick(300), tr.serial)
 	got := tr.b.Put(e, key)
 	if want := tr.m.put(e, key); got != want {
 		tr.t.Fatalf("Put %s %s at %d = %v, want %v", e.Session, text(seq), e.Pos(), got, want)
@@ -125,9 +140,14 @@ func (tr *trial) next(i int) {
 	if tr.pick(8) == 0 {
 		maxEntries, maxBytes = math.MaxInt, math.MaxInt
 	}
-	entries, gap, resumeAt, done := tr.b.Next(&r.real, nil, maxEntries, maxBytes)
+	var l *Lender
+	if tr.pick(2) == 0 {
+		l = NewLender()
+		defer l.Return()
+	}
+	entries, gap, resumeAt, done := tr.b.Borrow(l, &r.real, nil, maxEntries, maxBytes)
 	wantEntries, wantGap, wantGoesOn := r.model.next(tr.m, maxEntries, maxBytes)
-	if !slices.Equal(entries, wantEntries) {
+	if !slices.EqualFunc(entries, wantEntries, alike) {
 		tr.t.Fatalf("Next(%d, %d) gave %s\nwant %s", maxEntries, maxBytes, texts(entries), texts(wantEntries))
 	}
 	if gap != wantGap || resumeAt != wantGoesOn || done != (len(r.model.undelivered) == 0) {
@@ -157,7 +177,7 @@ func compare(t testing.TB, b *Buffers, m *model) {
 		if s == nil {
 			t.Fatalf("session %s is missing", name)
 		}
-		checkOrdered(t, &s.order, want.held)
+		checkOrdered(t, s, want.held)
 		if s.floor != want.floor || s.written != want.written || s.created != want.created ||
 			s.prior != want.prior || s.hasPrior != want.hasPrior {
 			t.Fatalf("session %s: %+v\nwant %+v", name, s, want)
@@ -229,22 +249,25 @@ func TestModel(t *testing.T) {
 		{Config{EventsPerSession: 5000, Sessions: 2, Bytes: 300_000}, 3, 1 << 20, 5000},
 	} {
 		seed := base + uint64(i)
-		t.Run(fmt.Sprintf("%+v", c.cfg), func(t *testing.T) {
-			t.Logf("seed %d", seed)
-			rnd := rand.New(rand.NewPCG(seed, 0))
-			tr := newTrial(t, c.cfg, c.names, c.seqs, rnd.IntN)
-			for n := range c.steps {
-				tr.step()
-				if n%197 == 0 {
-					compare(t, tr.b, tr.m)
+		for _, packEvery := range []int{0, 1, 40, 600} {
+			t.Run(fmt.Sprintf("%+v/packEvery=%d", c.cfg, packEvery), func(t *testing.T) {
+				t.Logf("seed %d", seed)
+				rnd := rand.New(rand.NewPCG(seed, 0))
+				tr := newTrial(t, c.cfg, c.names, c.seqs, rnd.IntN)
+				tr.packEvery = packEvery
+				for n := range c.steps {
+					tr.step()
+					if n%197 == 0 {
+						compare(t, tr.b, tr.m)
+					}
 				}
-			}
-			for len(tr.replays) > 0 {
-				tr.next(0)
-			}
-			compare(t, tr.b, tr.m)
-			t.Logf("%d held, %d delivered, %d gaps, %d exhausted", tr.b.Events(), tr.delivered, tr.gaps, tr.exhausted)
-		})
+				for len(tr.replays) > 0 {
+					tr.next(0)
+				}
+				compare(t, tr.b, tr.m)
+				t.Logf("%d held, %d delivered, %d gaps, %d exhausted", tr.b.Events(), tr.delivered, tr.gaps, tr.exhausted)
+			})
+		}
 	}
 }
 

@@ -30,7 +30,7 @@ func (b *Buffers) Recent(n int) []Usage {
 				break
 			}
 			if s.order.count > 0 {
-				u := Usage{Info{s.name, s.order.count, s.written}, s.created, s.bytes, s.order.last().entry}
+				u := Usage{Info{s.name, s.order.count, s.written}, s.created, s.bytes, s.entry(s.order.last(), nil)}
 				list = slices.Insert(list[:min(len(list), n-1)], at, u)
 			}
 		}

@@ -58,13 +58,13 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 	r.session, r.before = session, before
 	exhausted, earliest = s.exhausted(after, before)
 	at, _ := s.order.find(point{after, math.MaxUint64})
-	if _, e := s.order.firstBefore(at, before); e != nil {
-		r.next, r.last = pointOf(e), pointOf(s.order.lastBefore(before))
-		if e.Sequence == after.Next() {
-			r.follows = e.Pos()
-		} else if !exhausted && b.rewinds.Load() && s.skipsAfterUnknown(after, e.Sequence) {
-			exhausted, earliest = true, e.Sequence
-			r.follows = e.Pos() // so that Next does not report the gap again
+	if _, first := s.order.firstBefore(at, before); !first.isNone() {
+		r.next, r.last = first, s.order.lastBefore(before)
+		if first.Sequence == after.Next() {
+			r.follows = first.pos
+		} else if !exhausted && b.rewinds.Load() && s.skipsAfterUnknown(after, first.Sequence) {
+			exhausted, earliest = true, first.Sequence
+			r.follows = first.pos // so that Next does not report the gap again
 		}
 	}
 	return r, exhausted, earliest
@@ -101,6 +101,13 @@ func lost(after, highest stream.Sequence, known bool) (bool, stream.Sequence) {
 func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int) (
 	entries []*stream.Entry, gap bool, resumeAt stream.Sequence, done bool,
 ) {
+	return b.Borrow(nil, r, dst, maxEntries, maxBytes)
+}
+
+// Borrow is Next, but those entries that are packed are lent by l instead of being copied.
+func (b *Buffers) Borrow(l *Lender, r *Replay, dst []*stream.Entry, maxEntries, maxBytes int) (
+	entries []*stream.Entry, gap bool, resumeAt stream.Sequence, done bool,
+) {
 	if r.next.pos == 0 {
 		return dst, false, stream.Sequence{}, true
 	}
@@ -112,37 +119,41 @@ func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int)
 		s = new(buffer)
 	}
 	at, held := s.order.find(r.next)
-	at, e := s.order.firstBefore(at, r.before)
+	at, first := s.order.firstBefore(at, r.before)
 	if !held || (s.holeBefore(r.next) && r.next.pos != r.follows) {
 		gap, resumeAt = true, r.last.Next()
-		if e != nil {
-			resumeAt = e.Sequence
+		if !first.isNone() {
+			resumeAt = first.Sequence
 		}
 	}
-	entries = r.take(s, at, e, dst, maxEntries, maxBytes)
+	entries = r.take(s, l, at, first, dst, maxEntries, maxBytes)
 	return entries, gap, resumeAt, r.next.pos == 0
 }
 
-// take appends the replay's remaining entries to dst, starting with e, which is at
-// position at in the buffer, and advances r.next. It stops after the replay's last entry,
+// take appends the replay's remaining entries to dst, starting with the one at p, which is at
+// place at in the buffer, and advances r.next. It stops after the replay's last entry,
 // at maxEntries or maxBytes, or before a hole.
-func (r *Replay) take(s *buffer, at place, e *stream.Entry,
+func (r *Replay) take(s *buffer, l *Lender, at place, p point,
 	dst []*stream.Entry, maxEntries, maxBytes int,
 ) []*stream.Entry {
-	for taken := 0; e != nil; taken++ {
+	for taken := 0; !p.isNone(); taken++ {
+		if taken > 0 && (taken >= maxEntries || s.holeBefore(p)) {
+			break
+		}
+		e := s.entry(at, l)
 		maxBytes -= len(e.Base())
-		if taken > 0 && (taken >= maxEntries || maxBytes < 0 || s.holeBefore(pointOf(e))) {
-			r.next = pointOf(e)
-			return dst
+		if taken > 0 && maxBytes < 0 {
+			break
 		}
 		dst = append(dst, e)
-		if e.Pos() == r.last.pos {
+		if p == r.last {
+			p = point{}
 			break
 		}
 		at.slot++
-		at, e = s.order.firstBefore(at, r.before)
+		at, p = s.order.firstBefore(at, r.before)
 	}
-	r.next = point{}
+	r.next = p
 	return dst
 }
 

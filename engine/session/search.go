@@ -88,12 +88,19 @@ func (s *Search) takeAll(before stream.Pos) (scanned int) {
 }
 
 // writtenSince returns the sessions that may hold an entry at or after p.
-func (b *Buffers) writtenSince(p stream.Pos) (names []string) {
+func (b *Buffers) writtenSince(p stream.Pos) []string {
+	return b.writtenSinceIf(p, func(*buffer) bool { return true })
+}
+
+// writtenSinceIf is writtenSince for the sessions that wanted accepts, under their shard's lock.
+func (b *Buffers) writtenSinceIf(p stream.Pos, wanted func(*buffer) bool) (names []string) {
 	for i := range b.shards {
 		sh := &b.shards[i]
 		sh.mu.Lock()
 		for s := sh.lists[holdingSession].last; s != nil && s.written >= p; s = s.links[holdingSession].prev {
-			names = append(names, s.name)
+			if wanted(s) {
+				names = append(names, s.name)
+			}
 		}
 		sh.mu.Unlock()
 	}

@@ -1,0 +1,141 @@
+package session
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+const (
+	// A session is packed in runs of at least minRun entries, and of at least 1/runShare of all
+	// that it holds. A block costs the collector about as much as two entries, and the packer
+	// about as much as ten, so sessions with fewer entries stay as they are.
+	minRun   = 24
+	runShare = 32
+)
+
+// Packer converts a protocol's events to and from records. Its methods run under a lock, and
+// must not use the buffers. Any goroutine.
+type Packer interface {
+	// AppendPacked appends the record of an event to dst, or nothing if it must stay an object.
+	AppendPacked(dst []byte, e stream.Event) []byte
+	// Unpack returns an entry with the event and base frame of a record, which it may share.
+	// spare is nil, or an earlier result whose memory it may use again.
+	Unpack(record string, spare *stream.Entry) *stream.Entry
+}
+
+// packing is the state of Buffers.Pack.
+type packing struct {
+	mu sync.Mutex // taken before a shard's
+
+	// Guarded by mu.
+	before stream.Pos // the log's oldest position at the last complete pass
+}
+
+// Pack replaces small entries that have left the log by records in blocks of bytes, which the
+// garbage collector does not read. Readers then get equal copies of them. A packed entry counts
+// against Config.Bytes as before, so nothing else changes.
+//
+// Call it with the same Packer whenever the log has advanced by a good part of its capacity, and
+// not on an event loop. It holds a shard's lock for one block at a time. After each block it
+// calls proceed with the block's bytes, under no shard's lock, and stops if that returns false.
+// Any goroutine.
+func (b *Buffers) Pack(p Packer, proceed func(bytes int) bool) {
+	b.pack(p, b.log.Oldest(), minRun, proceed)
+}
+
+// pack is Pack for the entries before a position, in runs of at least so many.
+func (b *Buffers) pack(p Packer, before stream.Pos, least int, proceed func(bytes int) bool) {
+	k := &b.packing
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if b.Events() < int64(least) {
+		return
+	}
+	var builder blockBuilder
+	hasRun := func(s *buffer) bool { return s.order.loose() >= s.order.leastRun(least) }
+	for _, name := range b.writtenSinceIf(k.before, hasRun) {
+		for {
+			bytes, found := b.packRun(name, p, &builder, before, least)
+			if !found {
+				break
+			}
+			if !proceed(bytes) {
+				return
+			}
+		}
+	}
+	k.before = before
+}
+
+// PackedBytes estimates the memory of the packed entries. Any goroutine.
+func (b *Buffers) PackedBytes() int64 { return b.packed.Load() }
+
+// packRun turns one run of a session into a block, and returns the bytes of its records.
+func (b *Buffers) packRun(name string, p Packer, builder *blockBuilder, before stream.Pos, least int) (bytes int, found bool) {
+	sh := b.shard(name)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	s := sh.sessions[name]
+	if s == nil {
+		return 0, false
+	}
+	i, run := s.order.findRun(before, s.order.leastRun(least))
+	if len(run) == 0 {
+		return 0, false
+	}
+	size := s.size()
+	block := builder.build(p, run)
+	s.order.replaceRun(i, block)
+	b.countLocked(size, s.size())
+	return len(block.records), true
+}
+
+// loose returns how many entries are not in blocks.
+func (o *ordered) loose() int { return o.count - o.inBlocks }
+
+// leastRun returns the length from which a run of this list is worth a block.
+func (o *ordered) leastRun(least int) int {
+	return min(max(least, o.count/runShare), chunkSlots/2)
+}
+
+// findRun returns the slots to pack next, and the index of their chunk. They are the first slots
+// of a loose chunk, all with positions below before. There are at least so many, unless they are
+// a whole chunk to which nothing will be appended.
+func (o *ordered) findRun(before stream.Pos, least int) (index int, run []slot) {
+	left := o.loose()
+	for i := len(o.chunks) - 1; left > 0; i-- {
+		c := o.chunks[i]
+		if c.block != nil {
+			continue
+		}
+		run = c.live()
+		left -= len(run)
+		if c.high >= before {
+			isYoung := func(s slot) bool { return s.entry.Pos() >= before }
+			if n := slices.IndexFunc(run, isYoung); n >= 0 {
+				run = run[:n]
+			}
+		}
+		if len(run) >= least || (len(run) == c.len() && c != o.tail) {
+			return i, run
+		}
+	}
+	return 0, nil
+}
+
+// replaceRun puts a block in the place of the first slots of a loose chunk.
+func (o *ordered) replaceRun(index int, block *recordBlock) {
+	c, n := o.chunks[index], len(block.slots)
+	if n == c.len() {
+		o.chunks[index] = block.chunk()
+	} else {
+		clear(c.live()[:n])
+		c.start += n
+		o.chunks = slices.Insert(o.chunks, index, block.chunk())
+	}
+	o.tail = o.chunks[len(o.chunks)-1]
+	o.inBlocks += n
+	o.packedBytes += block.packedBytes()
+}
