@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/lib/memory"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/report"
@@ -132,7 +133,8 @@ func bootID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// start watches the history, sends notifications, and returns memory after mass disconnects.
+// start watches the history, sends notifications, packs the replay buffers, and returns memory
+// after mass disconnects.
 func (r *running) start() error {
 	if r.push != nil {
 		r.push.Start()
@@ -142,9 +144,12 @@ func (r *running) start() error {
 		go r.host.Every(outageTick, r.checkOutage)
 	}
 	machineBytes := platform.MachineBytes()
+	pacer := memory.NewPacer(r.host.GCPercent)
 	go r.host.Every(time.Second, func() {
 		r.Tick()
 		r.Hub().CheckMachine(machineBytes)
+		r.Hub().PackIfDue(r.host.Stopped)
+		pacer.Adjust(r.Hub().PackedBytes())
 	})
 	var seen int64
 	go r.host.Every(reclaimInterval, func() {

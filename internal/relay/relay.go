@@ -150,7 +150,7 @@ func (r *Relay) makeHost(version string) error {
 		Log: r.log, Version: version, Started: time.Now(), Cores: cores,
 		Events:            events,
 		Buffers:           session.New(session.Config{EventsPerSession: c.BufferEvents, Sessions: c.MaxSessions, Bytes: c.BufferBytes, Gradual: true}, events),
-		WantedBufferBytes: c.WantedBufferBytes, OwnBufferBytes: c.OwnBufferBytes, Memory: c.Memory,
+		WantedBufferBytes: c.WantedBufferBytes, OwnBufferBytes: c.OwnBufferBytes, Memory: c.Memory, GCPercent: c.PacedGCPercent(),
 		Auth: access.auth, Guard: guard, Roots: roots,
 		HasToken: c.HasToken(), Loopback: c.Loopback(), Named: c.Named,
 		DataDir: c.Data, CheckData: r.checkData, StoreOpened: raiseMaxProcs,

@@ -206,6 +206,8 @@ type Host struct {
 	OwnBufferBytes    bool
 	// Memory says how large a surface's budgets may be.
 	Memory memory.Plan
+	// GCPercent is the GOGC that a surface may lower, or 0 if the operator has set it.
+	GCPercent int
 
 	Auth *auth.Auth
 	// Guard checks Host and Origin on the routes that need no token.

@@ -49,6 +49,8 @@ type Hub struct {
 	// AskClaims is nil outside a cluster.
 	AskClaims atomic.Pointer[ClaimAsker]
 
+	packing packing
+
 	mu     sync.Mutex // held while a fleet is added or removed
 	byName sync.Map
 	list   atomic.Pointer[[]*Fleet] // its elements never change; the default fleet is first

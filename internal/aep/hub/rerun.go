@@ -47,7 +47,7 @@ func (h *Hub) checkRerun(f *Fleet, e *stream.Entry, o session.Outcome, endedMill
 func (f *Fleet) isRerun(e *stream.Entry, o session.Outcome, endedMillis int64) bool {
 	ev := entry.EventOf(e)
 	held := f.Buffers.Entry(e.Session, summary.PositionOf(ev))
-	if held != nil && held != e {
+	if held != nil && held.Pos() != e.Pos() {
 		return o.Buffered || o.Conflicts > 0 // a resend is neither
 	}
 	// The buffer has no other event with this epoch and seq to compare with. That is common,

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -79,9 +80,14 @@ func (s *Queries) collect(queue *Queue, p *eventPage, f *hub.Fleet, table *summa
 		p.upTo = head
 	}
 	s.InTurn(queue, func() {
-		for _, e := range slices.Backward(s.held(nil, f, name, p.Filter)) {
+		lender := session.NewLender()
+		defer lender.Return()
+		for _, e := range slices.Backward(s.held(lender, nil, f, name, p.Filter)) {
 			queue.turn.Yield()
 			p.add(entry.EventOf(e), s.store.CursorOf(e))
+		}
+		for i := range p.events { // a borrowed text would keep its whole block alive
+			p.events[i].text = slices.Clone(p.events[i].text)
 		}
 	})
 	high := p.upTo.Batch

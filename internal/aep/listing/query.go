@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/control"
@@ -122,13 +123,13 @@ func flagText(name string, isSet bool) string {
 }
 
 // held returns the entries in a session's buffer that match the filter, in order. It reuses
-// buf.
-func (s *Queries) held(buf []*stream.Entry, f *hub.Fleet, name string, filter *aep.Filter) []*stream.Entry {
+// buf. Packed entries are borrowed from l.
+func (s *Queries) held(l *session.Lender, buf []*stream.Entry, f *hub.Fleet, name string, filter *aep.Filter) []*stream.Entry {
 	replay, _, _ := f.Buffers.Start(name, summary.BeforeAll, s.hub.Events.Next())
 	entries := buf[:0]
 	for gap, done := false, false; !done; {
 		read := len(entries)
-		if entries, gap, _, done = f.Buffers.Next(&replay, entries, entriesPerLock, math.MaxInt); gap {
+		if entries, gap, _, done = f.Buffers.Borrow(l, &replay, entries, entriesPerLock, math.MaxInt); gap {
 			entries = entries[read:] // the earlier ones have been trimmed too
 		}
 	}

@@ -103,7 +103,9 @@ func (r *lister) describe(l listed) listed {
 		r.read.put(cached)
 		return cached
 	}
-	r.entries = r.s.held(r.entries, l.fleet, l.Name, r.Filter)
+	lender := session.NewLender()
+	defer lender.Return() // the description is a copy
+	r.entries = r.s.held(lender, r.entries, l.fleet, l.Name, r.Filter)
 	if len(r.entries) > 0 {
 		// Only the entries that the reader may see count as writes. Otherwise the order of
 		// the list would reveal events that its grant hides.

@@ -4,6 +4,7 @@
 //   - A [Plan] says how large the budgets can be within it.
 //   - A [Meter] measures what counts against it.
 //   - A [Guard] acts when that comes near the limit.
+//   - A [Pacer] allows less garbage while collections are cheap, with or without a limit.
 //
 // Budgets alone cannot keep a relay within a small limit. A connection takes 6 KiB
 // while it is idle and megabytes once its reader stalls, so a cap for the worst case

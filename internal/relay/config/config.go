@@ -116,6 +116,7 @@ type Config struct {
 	// OwnSoftLimit and OwnBufferBytes report whether the operator has set GOMEMLIMIT and
 	// AEP_BUFFER_BYTES. WantedBufferBytes is BufferBytes before it was lowered.
 	OwnSoftLimit, OwnBufferBytes bool
+	ownGCPercent                 bool // likewise for GOGC
 	WantedBufferBytes            int64
 
 	// LogFormat is "text" or "json".

@@ -39,6 +39,7 @@ func WithContainerLimit(lookup func(string) (string, bool), limit int64) func(st
 func (c *Config) fitMemory(s *settings.Set) {
 	c.WantedBufferBytes = c.BufferBytes
 	c.OwnSoftLimit = s.Explicit(EnvMemoryLimit)
+	c.ownGCPercent = s.Explicit(EnvGCPercent)
 	c.OwnBufferBytes = s.Explicit(EnvBufferBytes)
 	c.OwnSendBuffer = s.Explicit(envSendBuffer)
 	var soft int64

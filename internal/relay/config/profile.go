@@ -27,6 +27,14 @@ var ErrMemory = errors.New("neither off nor an integer with an optional unit: B,
 // neither the environment nor a flag set it.
 func (c Config) FromPreset(env string) bool { return slices.Contains(c.Preset, env) }
 
+// PacedGCPercent returns the GOGC that the relay may lower, or 0 if it is the operator's own.
+func (c Config) PacedGCPercent() int {
+	if c.ownGCPercent {
+		return 0
+	}
+	return c.GCPercent
+}
+
 // MemoryTight reports whether full replay buffers and the live window alone
 // would exceed the memory limit, making the collector run constantly. The relay
 // warns of this at startup, unless the settings' warnings already name the buffers.

@@ -188,3 +188,17 @@ func TestMemoryTight(t *testing.T) {
 	f(false, "GOMEMLIMIT=164MiB", "AEP_BUFFER_BYTES=104857600")
 	f(true, "GOMEMLIMIT=163MiB", "AEP_BUFFER_BYTES=104857600")
 }
+
+func TestOnlyTheDefaultAndAPresetsGOGCMayBeLowered(t *testing.T) {
+	const large = "SLUICE_PROFILE=large-node"
+	for want, settings := range map[int][][]string{
+		100: {{}, {"SLUICE_PROFILE=edge"}},
+		0:   {{"GOGC=100"}, {"GOGC=off"}, {large, "GOGC=50"}},
+	} {
+		for _, pairs := range settings {
+			if got := mustRead(t, pairs...).PacedGCPercent(); got != want {
+				t.Errorf("%q: %d, want %d", pairs, got, want)
+			}
+		}
+	}
+}
