@@ -51,10 +51,31 @@ const FleetsTightWarning = "the replay buffers of all fleets together could fill
 
 // FleetsTight is [Config.MemoryTight] for all the fleets of an access file.
 func (c Config) FleetsTight(access *auth.Access) bool {
-	if c.Memory.Limited() && !c.OwnBufferBytes {
-		c.BufferBytes = 0 // fleets without a size of their own share what fits (R2793)
+	own, shared := c.FleetBytes(access)
+	cannotFit := c.Memory.Limited() && c.buffersCannotFit(own)
+	if own > 0 && (cannotFit || c.exceedsMemory(own)) {
+		return true
 	}
-	_, bytes := c.BufferBound(access)
-	cannotFit := c.Memory.Limited() && c.buffersCannotFit(bytes)
-	return bytes > 0 && (cannotFit || c.exceedsMemory(bytes))
+	// The shared part always fits the memory limit, but Go's soft limit may be far lower.
+	return own+shared > c.MemoryLimitBytes
+}
+
+// FleetBytes returns how many bytes the replay buffers of an access file's fleets can
+// really hold. shared is for the fleets that share a part of the memory limit (R2793),
+// and own for all others.
+func (c Config) FleetBytes(access *auth.Access) (own, shared int64) {
+	sumWith := func(relayBytes int64) int64 {
+		_, bytes := access.BufferBound(auth.BufferLimits{BufferEvents: c.BufferEvents, BufferBytes: relayBytes})
+		return bytes
+	}
+	if !c.Memory.Limited() || c.OwnBufferBytes {
+		return sumWith(c.BufferBytes), 0
+	}
+	own = sumWith(0)
+	if !c.Serves("aep") {
+		return own, 0
+	}
+	// A fleet's default size comes from the setting before the limit has lowered it.
+	wanted := sumWith(c.WantedBufferBytes) - own
+	return own, min(wanted, c.Memory.Buffers)
 }

@@ -1,11 +1,14 @@
 package config
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
@@ -63,6 +66,63 @@ func TestASettingThatCannotFitIsKeptWithAWarning(t *testing.T) {
 	}
 	if c := mustRead(t, "SLUICE_MEMORY_LIMIT=64MiB"); len(c.Warnings) != 1 {
 		t.Errorf("64 MiB: warnings %q", c.Warnings)
+	}
+}
+
+// accessWithFleets returns an access file that has text, and names so many fleets.
+func accessWithFleets(t *testing.T, count int, text string) *auth.Access {
+	t.Helper()
+	for i := range count {
+		text += fmt.Sprintf("\n[fleet.f%d]", i)
+	}
+	path := filepath.Join(t.TempDir(), "access.toml")
+	if err := os.WriteFile(path, []byte(text+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	access, err := auth.ReadAccessFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return access
+}
+
+// Covers R2794.
+func TestFleetsAreTightIfTheyCanOutgrowTheSoftLimit(t *testing.T) {
+	f := func(want bool, fleets int, text string, pairs ...string) {
+		t.Helper()
+		if got := mustRead(t, pairs...).FleetsTight(accessWithFleets(t, fleets, text)); got != want {
+			t.Errorf("%d fleets, %q, %q: tight %v, want %v", fleets, text, pairs, got, want)
+		}
+	}
+	const limit = "SLUICE_MEMORY_LIMIT="
+	const large = "SLUICE_PROFILE=large-node"
+	f(true, 255, "", limit+"off", large)
+	f(true, 255, "", limit+"64GiB", large)
+	f(false, 255, "", limit+"32GiB", large) // they share less than the soft limit
+	f(false, 10, "", limit+"64GiB", large)  // they cannot fill what they share
+	f(false, 255, "", limit+"64GiB", large, "GOMEMLIMIT=48GiB")
+
+	f(true, 24, "", limit+"4GiB", "GOMEMLIMIT=256MiB")
+	f(false, 24, "", limit+"4GiB", "GOMEMLIMIT=off")
+	f(false, 24, "", limit+"4GiB", "GOMEMLIMIT=256MiB", "AEP_BUFFER=0")
+	f(false, 24, "", limit+"4GiB", "GOMEMLIMIT=256MiB", "SLUICE_SURFACES=sync")
+
+	// A size of a fleet's own comes on top of what the others share.
+	const own = "[fleet.own]\nbuffer_bytes = '1GiB'"
+	f(true, 200, own, limit+"4GiB")
+	f(false, 1, own, limit+"4GiB")
+
+	// The limit lowers AEP_BUFFER_BYTES to 960 MiB, but each fleet may still fill 128 MiB.
+	f(true, 8, "[fleet.default]\nbuffer_bytes = '1MiB'", limit+"2GiB", large, "GOMEMLIMIT=512MiB")
+}
+
+// Covers R2794.
+func TestDefaultFleetsFitEveryLimit(t *testing.T) {
+	access := accessWithFleets(t, auth.DefaultMaxFleets-1, "")
+	for limit := int64(minMemoryBytes); limit <= 1<<40; limit += limit / 4 {
+		if mustRead(t, "SLUICE_MEMORY_LIMIT="+strconv.FormatInt(limit, 10)).FleetsTight(access) {
+			t.Errorf("the fleets are tight under a limit of %d bytes", limit)
+		}
 	}
 }
 
