@@ -13,7 +13,7 @@ func TestHerdSettles(t *testing.T) {
 		var h connBurst
 		var got []int
 		for i, n := range conns {
-			if h.settled(n) {
+			if h.settled(n, 0) {
 				got = append(got, i)
 			}
 		}
@@ -28,4 +28,24 @@ func TestHerdSettles(t *testing.T) {
 	f("slowly", []int64{0, 30, 60, 1500, 1530, 1530}, 4)
 	f("twice", []int64{5000, 5000, 5900, 5900, 6000, 6000, 6000}, 1, 5)
 	f("left and came back", []int64{5000, 5000, 100, 100, 5000, 5000}, 1, 5)
+}
+
+func TestABurstMustBeLargeBesideTheHeap(t *testing.T) {
+	f := func(name string, liveBytes int64, conns []int64, want ...int) {
+		t.Helper()
+		var h connBurst
+		var got []int
+		for i, n := range conns {
+			if h.settled(n, liveBytes) {
+				got = append(got, i)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s %v: settled at %v, want %v", name, conns, got, want)
+		}
+	}
+	f("an empty relay", 32<<20, []int64{1000, 1000}, 1)
+	f("full buffers", 1<<30, []int64{1050, 1050, 0, 0, 1050, 1050})
+	f("everybody returns", 1<<30, []int64{20_000, 20_000}, 1)
+	f("small bursts add up", 1<<30, []int64{9000, 9000, 18_000, 18_000, 19_000, 19_000}, 3)
 }
