@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/push"
@@ -42,6 +43,7 @@ func surfaceMetrics() (m report.Metrics) {
 	aep.HistoryMetrics(&m,
 		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, DroppedEarly: 814, Saves: 815, SaveFailures: 816, Overtaken: true, SaveFailing: true, Reach: 817 * time.Second, StalledFor: 809 * time.Second},
 		history.State{MaxBytes: 810, MaxAge: 811 * time.Second})
+	aep.WALMetrics(&m, historystore.WAL{Bytes: 818, Full: true})
 	aep.IngestMetrics(&m, store.IngestState{CommitWait: 12 * time.Millisecond, Window: 2400, Bottleneck: store.LogBottleneck}, report.NATS)
 	aep.SummaryMetrics(&m, 831, 0.75, true)
 	aep.PushMetrics(&m, push.Counters{Devices: 821, Sent: 822, Failed: 823, Gone: 824, Dropped: 825})

@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
@@ -83,6 +84,9 @@ func (r *running) metrics(m *report.Metrics) {
 		SummaryMetrics(m, set.Reloaded(), math.Float64frombits(r.reloadRatio.Load()), set.IsMemoryBound())
 		m.Commits("history", st.Batches, st.CommitTime)
 		IngestMetrics(m, r.IngestState(), r.logResource())
+	}
+	if h != nil && h.store != nil {
+		WALMetrics(m, h.store.WAL())
 	}
 	if nodes := r.nodes(); nodes != nil {
 		ClusterMetrics(m, len(nodes.List()), r.Hub().UnlimitedFleets(), min(nodes.Silence(), time.Since(r.host.Started)))
@@ -167,6 +171,12 @@ func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State) {
 	m.Gauge("sluice_history_stalled_seconds", "How long the current append has been waiting.", st.StalledFor)
 	m.Gauge("sluice_history_limit_bytes", "Size limit of the history: SLUICE_HISTORY, or in a cluster that of the stream.", state.MaxBytes)
 	m.Gauge("sluice_history_limit_seconds", "Age limit of the history: SLUICE_HISTORY_AGE, or in a cluster that of the stream.", state.MaxAge)
+}
+
+// WALMetrics adds the state of the write-ahead log of history.db.
+func WALMetrics(m *report.Metrics, wal historystore.WAL) {
+	m.Gauge("sluice_history_wal_bytes", "Size of the write-ahead log of history.db. Above 128 MiB, a long read such as a backup is making it grow.", wal.Bytes)
+	m.Gauge("sluice_history_wal_full", "1 while nothing can be stored because a long read has used up the room for that log, otherwise 0.", wal.Full)
 }
 
 // logResource returns what a commit of the history waits for.

@@ -13,6 +13,13 @@ const stallSeconds = 6
 
 const adviceHistory = "see the relay's log, and the disk of SLUICE_DATA or the NATS servers of SLUICE_CLUSTER"
 
+// longWALBytes is twice the size to which the relay cuts the write-ahead log whenever
+// no reader needs it.
+const longWALBytes = 128 << 20
+
+const adviceLongRead = "end the backup or whatever else reads history.db, or enlarge the volume: " +
+	"publishers get 503 once less is free than the write-ahead log's size plus 128 MiB"
+
 // shortReach is how many times shorter than its setting a history may be.
 const shortReach = 4
 
@@ -52,6 +59,9 @@ func (d *doctor) checkHistory(context.Context) finding {
 	if isOutdated {
 		seen += "; a NATS server is too old, and can deadlock or crash under the relay's reads and atomic batches"
 	}
+	if m["sluice_history_wal_full"] == 1 {
+		return fail(seen+"; nothing can be stored, because a long read has used up the room for the write-ahead log", adviceLongRead)
+	}
 	if stalled := max(m["sluice_history_stalled_seconds"], m["sluice_cluster_silence_seconds"]); stalled >= stallSeconds {
 		return fail(fmt.Sprintf("%s; nothing could be stored for %.0f s", seen, stalled), adviceHistory)
 	}
@@ -68,6 +78,9 @@ func (d *doctor) checkHistory(context.Context) finding {
 // checkHistoryLosses adds to seen the first sign that a working history loses events, or may.
 func (d *doctor) checkHistoryLosses(seen string, isShort bool) finding {
 	m := d.metrics
+	if wal := m["sluice_history_wal_bytes"]; wal > longWALBytes {
+		return warn(seen+"; a long read has let the write-ahead log grow to "+units.RoundSize(int64(wal)), adviceLongRead)
+	}
 	// The operator counts on the age that she has set, but space runs out long before (R2825).
 	if isShort {
 		return warn(seen, adviceReach)

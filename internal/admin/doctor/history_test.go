@@ -35,6 +35,23 @@ func TestHistoryVerdicts(t *testing.T) {
 	f(durable+"sluice_history_timeouts_total 2", Warn, "timed out: 2")
 }
 
+// Covers R2825.
+func TestALongReadIsNamed(t *testing.T) {
+	f := func(metrics string, verdict Verdict, isNamed bool) {
+		t.Helper()
+		d := &doctor{metrics: readMetrics("sluice_history_limit_bytes 1024\n" + metrics)}
+		got := d.checkHistory(t.Context())
+		if got.verdict != verdict || strings.Contains(got.seen, "long read") != isNamed || strings.Contains(got.advice, "backup") != isNamed {
+			t.Errorf("%q: %+v, want %v, and a long read named: %v", metrics, got, verdict, isNamed)
+		}
+	}
+	f("sluice_history_wal_bytes 67108864", OK, false)
+	f("sluice_history_wal_bytes 200000000", Warn, true)
+	f("sluice_history_wal_bytes 40000000\nsluice_history_wal_full 1", Fail, true)
+	f("sluice_history_wal_full 1\nsluice_history_stalled_seconds 8", Fail, true)
+	f("sluice_history_wal_bytes 40000000\nsluice_history_stalled_seconds 8", Fail, false)
+}
+
 // Covers R3041.
 func TestAMissingOrFullBucketIsNamed(t *testing.T) {
 	for metrics, seen := range map[string]string{

@@ -61,8 +61,12 @@ const historyBackupHelp = `Write a consistent copy of history.db to FILE, also w
 An existing file is never overwritten. The copy is named FILE.*.part until it is
 complete and on disk. For a cluster, use "nats stream backup --check".
 
-With - as FILE, the copy goes to standard output, and needs no room on any disk.
-It is incomplete unless the exit code is 0:
+Until the backup ends, a relay's write-ahead log grows with each commit. The
+volume needs twice that log's size free, plus 128 MiB, or publishers get 503.
+Ending the backup ends that outage.
+
+With - as FILE, the copy goes to standard output. It is incomplete unless the
+exit code is 0:
 
    kubectl exec sluice-0 -- /sluice history backup - > new.db && mv new.db history.db
 

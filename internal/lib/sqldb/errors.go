@@ -14,6 +14,10 @@ var (
 	ErrBusy = errors.New("store: busy")
 	// ErrDiskFull: nothing was stored; reads still work.
 	ErrDiskFull = errors.New("store: disk full")
+	// ErrLongRead is the ErrDiskFull of a WAL that cannot restart. The volume may be half empty,
+	// because it must have room to copy the whole WAL into the file.
+	ErrLongRead = fmt.Errorf("%w: a long read by another process, such as a backup, "+
+		"has used up the room for the write-ahead log; end that read to store again", ErrDiskFull)
 	// ErrTakenAway: the database or its log was removed, replaced or cannot be
 	// reached at its path.
 	ErrTakenAway = errors.New("store: database was removed or replaced")

@@ -66,7 +66,7 @@ func (d *DB) keepReserve() error {
 		pages, moved := d.checkpoint()
 		resume()
 		if moved < pages && pages*PageBytes > reserve/2 {
-			return fmt.Errorf("%w: the write-ahead log has no room while another process, such as a backup, reads", ErrDiskFull)
+			return ErrLongRead
 		}
 	}
 	pages, err := c.Int("PRAGMA page_count")

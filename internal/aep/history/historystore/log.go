@@ -157,6 +157,18 @@ func (l *Log) Failure() error {
 	return nil
 }
 
+// WAL describes the write-ahead log, which grows for as long as another process reads
+// one state of the file, as a backup does.
+type WAL struct {
+	Bytes int64 // of its file
+	Full  bool  // such a read has used up its room, so appends fail (R853)
+}
+
+// WAL asks the file system, so loops must not call it.
+func (l *Log) WAL() WAL {
+	return WAL{Bytes: sqldb.Size(l.cfg.Path + "-wal"), Full: errors.Is(l.Failure(), sqldb.ErrLongRead)}
+}
+
 // Close closes the file. An unfinished deletion continues after the next Open.
 func (l *Log) Close() error {
 	l.stop()

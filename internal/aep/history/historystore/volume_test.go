@@ -69,10 +69,17 @@ func TestLongReadDoesNotFillTheVolume(t *testing.T) {
 		for i := 0; i < 70 && err == nil; i++ {
 			err = add(l, event("a", 100_000))
 		}
+		if wal := l.WAL(); !wal.Full || wal.Bytes < 100_000 {
+			t.Errorf("during the read, the WAL is %+v", wal)
+		}
 		return err
 	})
 	wantErr(t, err, sqldb.ErrDiskFull)
+	wantErr(t, err, sqldb.ErrLongRead)
 	wantErr(t, errors.Join(backup.Close(), add(l, event("a", 100_000))), nil)
+	if l.WAL().Full {
+		t.Error("the WAL is still full after the read")
+	}
 	if first := state(t, l).First; first != 1 {
 		t.Errorf("trimmed up to %d, which cannot help", first)
 	}
