@@ -9,9 +9,9 @@ import (
 
 const (
 	// A session is packed in runs of at least minRun entries, and of at least 1/runShare of all
-	// that it holds. A block costs the collector about as much as two entries, and the packer
-	// about as much as ten, so sessions with fewer entries stay as they are.
-	minRun   = 24
+	// that it holds. Shorter runs cost more CPU time than they save the collector, so short
+	// sessions stay as they are.
+	minRun   = 32
 	runShare = 32
 )
 
