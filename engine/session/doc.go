@@ -79,9 +79,9 @@
 //	  (3 objects)            (3 objects)            e    e    e    e   (2 objects each)
 //
 // New entries go into a loose chunk. Once enough of its first entries have left the log, they
-// become a packed chunk before it. A session that never has such a run stays as it is, and so
-// does one whose entries are trimmed sooner. A block's records never change. An entry that is
-// large, or that arrives late and belongs inside a block, stays an object that the block refers to.
+// become a packed chunk before it. A short session stays as it is, and so does one whose entries
+// are trimmed sooner. A block's records never change. An entry that is large, or whose sequence is
+// below that of a packed one, stays an object to which the block refers.
 //
 // A reader gets an equal copy of a packed entry, so it must compare entries by their Pos. One
 // that only matches or describes them can borrow them from a [Lender] instead.
@@ -119,8 +119,8 @@
 //     is still held, by SESSION-1. Entries are always read from the buffers, so trims
 //     and deletions need not update the index.
 //   - SESSION-8: a packed entry counts as many bytes as before. A new block takes no more
-//     memory than its entries count, but for one record. Only a session's first block has
-//     records of trimmed entries, and at most minDeadBytes or 1/deadShare of the session.
+//     memory than its entries count, but for one record. A block keeps the records of
+//     trimmed entries only up to minDeadBytes, or 1/deadShare of what its session counted then.
 //
 // The specification is the relay contract: sections 7 (R160 to R175) and 8 (R190, R192,
 // R193), R423 for a replay that trimming overtakes, and R470, R471 and R473 for what

@@ -137,7 +137,7 @@ func (o *ordered) insert(s slot) {
 		c = o.chunks[at.chunk]
 		o.mixed = true
 	}
-	// An entry that goes into a block is never packed, so the list does not grow through one.
+	// An entry that goes into a block is never packed, so a block at an end of the list takes none.
 	if (c.block != nil && o.isEnd(at)) || !c.reserve(at.slot) {
 		c, at.slot = o.split(at)
 		o.tail = o.chunks[len(o.chunks)-1]

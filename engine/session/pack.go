@@ -9,10 +9,17 @@ import (
 
 const (
 	// A session is packed in runs of at least minRun entries, and of at least 1/runShare of all
-	// that it holds. Shorter runs cost more CPU time than they save the collector, so short
-	// sessions stay as they are.
-	minRun   = 32
+	// that it holds. Shorter runs cost more CPU time than they save the collector.
+	minRun   = 24
 	runShare = 32
+	// A session stays as it is until it holds minRuns such runs.
+	minRuns = 2
+	// A block has at most 1/blockShare of its session, unless that is less than a run. Trimming
+	// then copies a record only once or twice; see freeTrimmed.
+	blockShare = 4
+	// minLimit is the lowest Config.EventsPerSession that is worth packing. Below it, a busy
+	// session's records would be trimmed soon after they were made.
+	minLimit = 128
 )
 
 // Packer converts a protocol's events to and from records. Its methods run under a lock, and
@@ -42,7 +49,9 @@ type packing struct {
 // calls proceed with the block's bytes, under no shard's lock, and stops if that returns false.
 // Any goroutine.
 func (b *Buffers) Pack(p Packer, proceed func(bytes int) bool) {
-	b.pack(p, b.log.Oldest(), minRun, proceed)
+	if b.cfg.EventsPerSession >= minLimit {
+		b.pack(p, b.log.Oldest(), minRun, proceed)
+	}
 }
 
 // pack is Pack for the entries before a position, in runs of at least so many.
@@ -54,7 +63,7 @@ func (b *Buffers) pack(p Packer, before stream.Pos, least int, proceed func(byte
 		return
 	}
 	var builder blockBuilder
-	hasRun := func(s *buffer) bool { return s.order.loose() >= s.order.leastRun(least) }
+	hasRun := func(s *buffer) bool { return s.order.loose() >= s.order.leastRun(least) && !s.order.isShort(least) }
 	for _, name := range b.writtenSinceIf(k.before, hasRun) {
 		for {
 			bytes, found := b.packRun(name, p, &builder, before, least)
@@ -86,6 +95,7 @@ func (b *Buffers) packRun(name string, p Packer, builder *blockBuilder, before s
 		return 0, false
 	}
 	size := s.size()
+	run = run[:min(len(run), max(least, s.order.count/blockShare))]
 	block := builder.build(p, run)
 	s.order.replaceRun(i, block)
 	b.countLocked(size, s.size())
@@ -94,6 +104,9 @@ func (b *Buffers) packRun(name string, p Packer, builder *blockBuilder, before s
 
 // loose returns how many entries are not in blocks.
 func (o *ordered) loose() int { return o.count - o.inBlocks }
+
+// isShort reports whether the list has too few entries for runs of that length to pay.
+func (o *ordered) isShort(least int) bool { return o.count <= minRuns*(least-1) }
 
 // leastRun returns the length from which a run of this list is worth a block.
 func (o *ordered) leastRun(least int) int {

@@ -12,7 +12,7 @@ import (
 // records, so a lower bound would cost more CPU time.
 const (
 	minDeadBytes = 4 << 10
-	deadShare    = 32
+	deadShare    = 16
 )
 
 // recordBlock holds the entries of a packed chunk, mostly as records.

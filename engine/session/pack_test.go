@@ -115,7 +115,7 @@ func TestPackedBuffersTakeFewObjectsAndAboutWhatTheyCount(t *testing.T) {
 
 func TestSomeEntriesKeepTheirAddresses(t *testing.T) {
 	for name, c := range map[string]struct{ count, size, logEntries int }{
-		"a short session":  {minRun - 1, 101, 2},
+		"a short session":  {minRun + 10, 101, 2},
 		"still in the log": {100, 101, 128},
 		"large":            {100, maxPackedBytes + 1, 2},
 		"refused":          {100, 50, 2},
@@ -135,6 +135,41 @@ func TestSomeEntriesKeepTheirAddresses(t *testing.T) {
 				t.Fatalf("%s: entry %d was packed", name, e.Seq)
 			}
 		}
+	}
+}
+
+func TestTrimmingCopiesFewRecords(t *testing.T) {
+	const size = 1001
+	for _, keep := range []int{40, 100, minLimit, 300, 2000} {
+		b, _ := newBuffers(Config{EventsPerSession: keep, Sessions: 1})
+		fill(b, 1, keep, func(int) int { return size })
+		packAll(b)
+		var later []*stream.Entry
+		for i := range keep {
+			later = append(later, newFramed("s0", stream.Sequence{Seq: int64(keep + i)}, size+160, 1))
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for i, e := range later {
+			b.Put(e, keyOf(uint64(keep+1+i)))
+		}
+		runtime.ReadMemStats(&after)
+		if each := (after.TotalAlloc - before.TotalAlloc) / uint64(keep); each > 2*size {
+			t.Errorf("with a limit of %d, trimming an entry of %d bytes allocates %d", keep, size, each)
+		}
+	}
+}
+
+func TestVisitFirstBorrowsWhatFirstCopies(t *testing.T) {
+	b, _ := newBuffers(Config{EventsPerSession: 1000, Sessions: 1})
+	fill(b, 1, 100, func(int) int { return 101 })
+	var got []byte
+	found := b.VisitFirst("s0", func(e stream.Event) { got = bytes.Clone(e.(*framed).frame) })
+	if !found || b.PackedBytes() == 0 || !bytes.Equal(got, b.First("s0").Base()) {
+		t.Errorf("found: %v; %d bytes are packed; got %q", found, b.PackedBytes(), got)
+	}
+	if b.VisitFirst("unknown", func(stream.Event) { t.Error("a visit without a session") }) {
+		t.Error("an unknown session has a first entry")
 	}
 }
 
