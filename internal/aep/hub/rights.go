@@ -2,6 +2,7 @@ package hub
 
 import (
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -27,6 +28,23 @@ func (f *Fleet) FirstEvent(session string) *aep.Event {
 	return ev
 }
 
+// visitFirstEvent calls visit with FirstEvent, and reports whether there is one. It spares the
+// copy of a packed event, so visit may keep nothing.
+func (f *Fleet) visitFirstEvent(session string, visit func(*aep.Event)) (found bool) {
+	found = f.Buffers.VisitFirst(session, func(held stream.Event) {
+		ev, _ := entry.Unwrap(held)
+		visit(ev)
+	})
+	if found {
+		return true
+	}
+	ev := f.FirstEvent(session)
+	if ev != nil {
+		visit(ev)
+	}
+	return ev != nil
+}
+
 // publishRefusal returns why g may not publish ev, or "" (R643).
 func (f *Fleet) publishRefusal(g *auth.Grant, ev *aep.Event) string {
 	switch {
@@ -46,8 +64,8 @@ func (f *Fleet) publishRefusal(g *auth.Grant, ev *aep.Event) string {
 // isForeign reports whether a session is already used by an agent that a grant's filter does
 // not cover.
 func (f *Fleet) isForeign(filter *aep.Filter, session string) (foreign bool) {
-	if first := f.FirstEvent(session); first != nil {
-		return !filter.MatchOwner(first)
+	if f.visitFirstEvent(session, func(first *aep.Event) { foreign = !filter.MatchOwner(first) }) {
+		return foreign
 	}
 	f.EachClaimOn(session, func(k *Claimant) bool {
 		foreign = !k.claimWithin(filter, session)
