@@ -19,7 +19,8 @@ func (b *Buffers) first(session string, l *Lender) *stream.Entry {
 	return nil
 }
 
-// firstLenders are apart from those of NewLender, which shrink to the size of their last use.
+// firstLenders are apart from those of NewLender, which shrink to the size of their last use. Each
+// may keep one block in memory until it lends again.
 var firstLenders = sync.Pool{New: func() any { return new(Lender) }}
 
 // VisitFirst calls visit with the event of First, and reports whether there is one. It copies

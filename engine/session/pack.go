@@ -12,10 +12,11 @@ const (
 	// that it holds. Shorter runs cost more CPU time than they save the collector.
 	minRun   = 24
 	runShare = 32
-	// A session stays as it is until it holds minRuns such runs.
+	// A session stays as it is until it holds about minRuns such runs.
 	minRuns = 2
-	// A block has at most 1/blockShare of its session, unless that is less than a run. Trimming
-	// then copies a record only once or twice; see freeTrimmed.
+	// A block has at most 1/blockShare of its session, unless that is less than a run. While the
+	// session keeps its length, trimming then copies a record once or twice on average, and more
+	// often while it shrinks; see freeTrimmed.
 	blockShare = 4
 	// minLimit is the lowest Config.EventsPerSession that is worth packing. Below it, a busy
 	// session's records would be trimmed soon after they were made.
@@ -42,7 +43,8 @@ type packing struct {
 
 // Pack replaces small entries that have left the log by records in blocks of bytes, which the
 // garbage collector does not read. Readers then get equal copies of them. A packed entry counts
-// against Config.Bytes as before, so nothing else changes.
+// against Config.Bytes as before, so nothing else changes. Nothing is packed if
+// Config.EventsPerSession is below 128.
 //
 // Call it with the same Packer whenever the log has advanced by a good part of its capacity, and
 // not on an event loop. It holds a shard's lock for one block at a time. After each block it
