@@ -192,7 +192,7 @@ func TestMemoryTight(t *testing.T) {
 func TestOnlyTheDefaultAndAPresetsGOGCMayBeLowered(t *testing.T) {
 	const large = "SLUICE_PROFILE=large-node"
 	for want, settings := range map[int][][]string{
-		100: {{}, {"SLUICE_PROFILE=edge"}},
+		100: {{}, {large}},
 		0:   {{"GOGC=100"}, {"GOGC=off"}, {large, "GOGC=50"}},
 	} {
 		for _, pairs := range settings {
