@@ -39,6 +39,8 @@
 //
 // An entry is immutable once it is appended, so any goroutine may use it.
 //
+// The replay buffers pack old events into records without pointers (record.go).
+//
 // An entry and its event are one allocation. Whatever keeps an event after its entry has left the
 // buffers keeps a clone. Otherwise the entry would stay alive, and no budget would count it.
 //
