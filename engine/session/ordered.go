@@ -196,7 +196,8 @@ func (o *ordered) removeFirst() (p point, key Key, sizeBytes int32) {
 		o.packedBytes -= sl.packedBytes()
 	} else {
 		s := c.slots[c.start]
-		p, key, sizeBytes = pointOf(s.entry), s.key, s.entry.SizeBytes
+		p, key = pointOf(s.entry), s.key
+		sizeBytes = s.entry.SizeBytes
 		c.slots[c.start] = slot{}
 		c.start++
 	}
