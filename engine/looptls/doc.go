@@ -26,9 +26,11 @@
 //     incomplete record of input. An idle one holds neither.
 //   - TLS-2: what Write reports as taken is sent before a FIN, unless the peer
 //     stops reading or a shutdown's time is up.
-//   - TLS-3: unfinished handshakes hold at most pendingBytes in total. Of those
-//     that wait for their peer or those that wait for a step, whichever are more,
-//     the one that has waited longest makes room.
+//   - TLS-3: unfinished handshakes share pendingBytes. A loop can always use an equal
+//     part, and more while the total is within pendingBytes. No loop drops another's
+//     handshakes, so the total can approach twice pendingBytes. Of those that wait
+//     for their peer or those that wait for a step, whichever are more, the one that
+//     has waited longest makes room.
 //   - TLS-4: the handler hears of the end of input once, after its last data.
 //
 // This package's own code takes about 1 % of fan-out, and joining records 3 % of

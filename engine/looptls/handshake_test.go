@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
@@ -174,6 +175,25 @@ func TestHangingHandshakesMakeRoom(t *testing.T) {
 	if _, _ = io.WriteString(client, "request"); string(p.app.data) != "request" {
 		t.Errorf("a new client's handler got %q", p.app.data)
 	}
+}
+
+// R943, TLS-3
+func TestLoopBorrowsUnusedRoomAndGivesItBack(t *testing.T) {
+	r, hello := newRigWithLoops(t, 2), hello(t)
+	other := &rig{tb: t, clock: r.clock, loop: simloop.NewLoop(1, r.clock), layer: r.layer}
+	r.layer.pendingBytes = 10 * (idleBytes + startedBytes + 2*len(hello))
+	f := func(on *rig, handshakes int, want Stats) {
+		t.Helper()
+		for range handshakes {
+			hang(on, hello)
+			on.settle()
+		}
+		r.wantStats(want)
+	}
+	f(r, 20, Stats{Open: 20})
+	f(r, 1, Stats{Open: 20, Evicted: 1})
+	f(other, 15, Stats{Open: 30, Evicted: 6}) // a loop always gets its own part
+	f(r, 1, Stats{Open: 20, Evicted: 17})
 }
 
 // R943: the steps of those that came first must not push it out.

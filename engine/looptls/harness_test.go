@@ -68,7 +68,10 @@ type rig struct {
 	gate                        sync.RWMutex // holds the steps that ask for the certificate
 }
 
-func newRig(tb testing.TB) *rig {
+func newRig(tb testing.TB) *rig { return newRigWithLoops(tb, 1) }
+
+// newRigWithLoops returns a rig with the first of a layer's loops.
+func newRigWithLoops(tb testing.TB, loops int) *rig {
 	r := &rig{tb: tb, clock: simloop.NewClock()}
 	r.loop = simloop.NewLoop(0, r.clock)
 	r.layer = New(Config{
@@ -80,7 +83,7 @@ func newRig(tb testing.TB) *rig {
 			}
 			return certificate(), nil
 		},
-		ExtraProtos: []string{"acme-tls/1"}, Loops: 1,
+		ExtraProtos: []string{"acme-tls/1"}, Loops: loops,
 		Crowded: func() bool { return r.crowded }, Stopping: func() bool { return r.stopping },
 		Dropping: func() bool { return r.dropping },
 	})
@@ -91,7 +94,7 @@ func newRig(tb testing.TB) *rig {
 // settle runs the loop until no step is left.
 func (r *rig) settle() {
 	r.tb.Helper()
-	poll.Until(r.tb, "the end of all steps", func() bool { return r.loop.Run(100) && r.layer.workers[0].steps == 0 })
+	poll.Until(r.tb, "the end of all steps", func() bool { return r.loop.Run(100) && r.layer.workers[r.loop.ID].steps == 0 })
 }
 
 // pass lets time pass.

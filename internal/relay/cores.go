@@ -35,8 +35,8 @@ func raiseMaxProcs() {
 
 // spareShare, divided by the number of loops, is how many connections each other loop must have
 // before the loop on a history's core gets any. On two cores that is 2,000, to which one loop writes
-// an event in about 20 ms. It is also how many TLS handshakes may be unfinished (R943). The loops
-// have equal parts of those, so a burst opens the spare loop before the others have used up theirs.
+// an event in about 20 ms. It is also how many TLS handshakes may be unfinished (R943). Each loop
+// is sure of an equal part of those, and a burst opens the spare loop before the others need more.
 const spareShare = 4000
 
 // handshakeBytes is the room for one unfinished TLS handshake: a 4,096th of the 112 MiB that
