@@ -64,8 +64,9 @@ type logPage struct {
 
 // pageFrame says where a frame of a page is.
 type pageFrame struct {
-	end     uint32 // in logPage.bytes
-	isLarge bool   // it is the next one of logPage.large instead
+	end      uint32 // in logPage.bytes
+	isLarge  bool   // it is the next one of logPage.large instead
+	isNotice bool   // a cursor or a gap
 }
 
 // storedFrame names the frame of a stored event. Readers share a large frame by this name, so it
@@ -90,7 +91,7 @@ func (p *logPage) heldBytes() int { return cap(p.bytes) + p.largeBytes }
 func (p *logPage) pop() fanout.Step {
 	f := p.frames[0]
 	p.frames = p.frames[1:]
-	step := fanout.Step{Loaded: true, Shared: f.isLarge}
+	step := fanout.Step{Loaded: true, Shared: f.isLarge, Notice: f.isNotice}
 	if f.isLarge {
 		step.Frame = p.large[0]
 		p.large[0] = nil
@@ -174,10 +175,16 @@ func (p *logPage) finish(failed bool) {
 	p.r.w.OnLoop(func() { p.past.take(p.r, p, failed) })
 }
 
-// add takes the page's bytes with one more frame.
+// add takes the page's bytes with one more event.
 func (p *logPage) add(bytes []byte) {
 	p.bytes = bytes
 	p.frames = append(p.frames, pageFrame{end: uint32(len(bytes))})
+}
+
+// addNotice takes the page's bytes with one more cursor or gap.
+func (p *logPage) addNotice(bytes []byte) {
+	p.bytes = bytes
+	p.frames = append(p.frames, pageFrame{end: uint32(len(bytes)), isNotice: true})
 }
 
 // addLarge adds a frame that is shared and immutable.
@@ -189,7 +196,7 @@ func (p *logPage) addLarge(frame []byte) {
 
 // addCursor adds a frame that only moves the client's cursor.
 func (p *logPage) addCursor(at history.Cursor) {
-	p.add(entry.AppendCursor(p.bytes, p.r.wire, at))
+	p.addNotice(entry.AppendCursor(p.bytes, p.r.wire, at))
 	p.told = at
 	p.toldEnd = p.size()
 }
@@ -272,6 +279,6 @@ func (p *logPage) Gap(why history.Gap, next history.Cursor) {
 		return
 	}
 	p.past.trimmed = why == history.Trimmed
-	p.add(p.r.gap(p.bytes, why, next))
+	p.addNotice(p.r.gap(p.bytes, why, next))
 	p.told = next
 }

@@ -91,7 +91,8 @@ func (p *memoryPast) gap(r *Reader) {
 
 func (p *memoryPast) next(r *Reader) (step fanout.Step, exhausted bool) {
 	if p.frame != nil {
-		step.Frame, p.frame = p.frame, nil
+		step = fanout.Step{Frame: p.frame, Notice: true}
+		p.frame = nil
 		return step, false
 	}
 	if p.merge == nil {

@@ -84,7 +84,7 @@ func (r *Reader) gap(dst []byte, why history.Gap, next history.Cursor) []byte {
 func (r *Reader) Next() fanout.Step {
 	if frame := r.first; frame != nil {
 		r.first = nil
-		return fanout.Step{Frame: frame}
+		return fanout.Step{Frame: frame, Notice: true}
 	}
 	if r.past != nil {
 		if step, exhausted := r.past.next(r); !exhausted {

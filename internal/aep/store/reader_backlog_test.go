@@ -60,6 +60,30 @@ func TestCompressedSocketGetsCursorsWithinABacklog(t *testing.T) {
 	})
 }
 
+func TestOnlyEventsCountAsDeliveries(t *testing.T) {
+	t.Parallel()
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		cursor := r.PublishAs("blue", "b0")
+		ids := publishBacklog(r)
+		f := func(what string, subscribe func()) {
+			t.Helper()
+			before := r.Worker.Set().Stats().Deliveries
+			subscribe()
+			r.Settle()
+			if got := r.Worker.Set().Stats().Deliveries - before; got != int64(len(ids)) {
+				t.Errorf("%s: %d deliveries of %d events", what, got, len(ids))
+			}
+		}
+		socket := func() { r.CursorSocket("blue", `"cursor":"`+cursor+`"`) }
+		stream := func() { r.CursorStream("blue", "cursor="+cursor) }
+		f("a socket, from the window", socket)
+		f("a stream, from the window", stream)
+		r.TurnWindow()
+		f("a socket, from the past", socket)
+		f("a stream, from the past", stream)
+	})
+}
+
 // publishBacklog publishes about 100 KB in one request, and returns the events' IDs.
 func publishBacklog(r *aeptest.Rig) (ids []string) {
 	var events []string
