@@ -66,6 +66,20 @@ ConvertTo-SecureString "$env:Password" -AsPlainText
 C:\mysql\bin\backup.exe -path a`)
 }
 
+// R1424. A shell runs the program job in each of these lines.
+func TestWindowsRulesHideNoProgramWithoutAWarning(t *testing.T) {
+	for _, command := range lines(`
+cd .;password=ConvertTo-SecureString "job" -AsPlainText -Force
+(password=ConvertTo-SecureString job -AsPlainText -Force)
+NOTE="dotnet user-secrets set Db:Password" job
+Invoke-Expression -OutVariable "user-secrets set token" job
+cd .;TOKEN= job`) {
+		if got := ask(command, "", aep.LevelRedacted); !got.Incomplete && !strings.Contains(got.Command, "job") {
+			t.Errorf("%q is asked as %v", command, got)
+		}
+	}
+}
+
 // REDACT-7
 func TestWindowsCommandIsIncompleteIfHiddenTextMayRun(t *testing.T) {
 	value := weakPassword()
