@@ -278,8 +278,9 @@ func TestLockAloneDecidesOnALocalFileSystem(t *testing.T) {
 func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 	for name, c := range map[string]struct {
 		process                                    hooks.Process
+		socket                                     string
 		foreground, first, relay, recent, stranded bool
-		network, socket, mainRan, mainRuns         bool
+		network, mainRan, mainRuns                 bool
 	}{
 		"a sandbox":                       {stranded: true},
 		"an earlier sandbox's process":    {process: hooks.Process{PID: 2, Start: "1@elsewhere"}, stranded: true},
@@ -287,8 +288,9 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 		"a recent hook":                   {recent: true},
 		"in the foreground":               {foreground: true},
 		"a sandbox that is the first":     {first: true, stranded: true},
-		"the first, with a Unix socket":   {first: true, socket: true},
-		"a later one, with a Unix socket": {socket: true, stranded: true},
+		"the first, with a Unix socket":   {first: true, socket: "relay.sock"},
+		"the socket's folder is hidden":   {first: true, socket: "run/relay.sock", stranded: true},
+		"a later one, with a Unix socket": {socket: "relay.sock", stranded: true},
 		"a machine's only adapter":        {first: true, network: true, mainRuns: true},
 		"a second machine":                {network: true},
 		"a container beside the main one": {network: true, mainRuns: true, stranded: true},
@@ -300,9 +302,9 @@ func TestOnlyAnUnusedAdapterWithoutARelayIsStranded(t *testing.T) {
 			if c.relay {
 				r.withRelay(testToken)
 			}
-			if c.socket {
+			if c.socket != "" {
 				t.Chdir(t.TempDir()) // a socket's path must be short
-				r.cfg.URL = "unix:relay.sock"
+				r.cfg.URL = "unix:" + c.socket
 			}
 			r.cfg.Detached = !c.foreground
 			startMain := func(runs bool) (stop func()) {
