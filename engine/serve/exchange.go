@@ -41,6 +41,7 @@ type Exchange struct {
 	length    int64   // of the body, -1 chunked
 	http10    bool
 	isHead    bool // the answer has no body
+	noStore   bool // see Config.NoStore
 	proxied   bool // see http1.Head.Proxied
 	keepAlive bool
 	noLinger  bool // see SkipLinger
@@ -215,6 +216,7 @@ func (x *Exchange) respond(r *http1.Response, headOnly bool) {
 	res.KeepAlive = keep
 	res.HTTP10 = x.http10
 	res.NoBody = headOnly
+	res.Fields = withNoStore(res.Fields, x.noStore)
 	if res.Status == 426 {
 		res.Fields = x.upgradeFields(res.Fields)
 	}
@@ -330,6 +332,7 @@ func (x *Exchange) Stream(fields []http1.Field, h StreamHandler, finite bool, be
 	chunked := !x.http10
 	keepAlive := x.keepAlive && chunked && finite && x.length == 0
 	http10 := x.http10
+	fields = withNoStore(fields, x.noStore)
 	x.responding(200, 0)
 	c.x = nil
 	x.lost()

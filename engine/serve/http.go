@@ -117,7 +117,9 @@ func (c *Conn) begin(h *http1.Head) {
 	x := c.w.exchanges.get()
 	x.conn, x.Head = c, h
 	x.http10 = h.Minor == 0
-	x.isHead, x.proxied = string(h.Method) == "HEAD", h.Proxied()
+	x.isHead = string(h.Method) == "HEAD"
+	x.noStore = c.w.cfg.forbidsStoring(h)
+	x.proxied = h.Proxied()
 	// In a shutdown the response tells the client not to use this connection again.
 	x.keepAlive = h.KeepAlive && !c.w.stopping
 	x.expects = h.ExpectContinue

@@ -38,6 +38,7 @@ func (cfg *Config) Unavailable(input []byte, reason string) []byte {
 		path = h.Path
 		res = cfg.busyResponse(h, cfg.refusalOf(h.Path), 503, reason)
 		res.NoBody = string(h.Method) == "HEAD"
+		res.Fields = withNoStore(res.Fields, cfg.forbidsStoring(h))
 	} else {
 		res = cfg.refusalOf(nil).response(503, reason)
 	}
@@ -81,6 +82,19 @@ func withField(fields []http1.Field, name, value string) []http1.Field {
 	return append(slices.Clip(fields), http1.Field{Name: name, Value: value})
 }
 
+// forbidsStoring reports whether Config.NoStore applies to a request.
+func (cfg *Config) forbidsStoring(h *http1.Head) bool {
+	return cfg.NoStore && (string(h.Method) == "GET" || string(h.Method) == "HEAD")
+}
+
+// withNoStore is withField for Config.NoStore, if that applies.
+func withNoStore(fields []http1.Field, applies bool) []http1.Field {
+	if !applies {
+		return fields
+	}
+	return withField(fields, "Cache-Control", "no-store")
+}
+
 // withoutField returns fields, or a copy without the named field.
 func withoutField(fields []http1.Field, name string) []http1.Field {
 	if i := fieldIndex(fields, name); i >= 0 {
@@ -119,11 +133,12 @@ func (c *Conn) refuse(status int, reason string) {
 	if c.phase != phaseHTTP {
 		return
 	}
-	answered, isHead := false, false
+	var answered, isHead, noStore bool
 	refusal, route := c.w.cfg.refusalOf(nil), c.w.cfg.routeOf(nil)
 	if x := c.x; x != nil {
 		answered = x.responded
 		isHead = x.isHead
+		noStore = x.noStore
 		refusal = x.refusal
 		route = x.route
 		c.x = nil
@@ -133,6 +148,7 @@ func (c *Conn) refuse(status int, reason string) {
 	if !answered {
 		res := refusal.response(status, reason)
 		res.NoBody = isHead
+		res.Fields = withNoStore(res.Fields, noStore)
 		c.countResponse(route, res.Status, reason)
 		c.w.buf = http1.AppendResponse(c.w.buf[:0], &res, c.w.date())
 		c.out.SendBorrowed(c.w.buf)

@@ -62,3 +62,26 @@ func TestCloseTooBigNamesSetting(t *testing.T) {
 	s.wantSwitching()
 	s.wantFrames("close:1009 message is larger than 3 bytes (MAX_MESSAGE)")
 }
+
+func TestNoStoreAlsoMarksStreamsAndRefusals(t *testing.T) {
+	for _, noStore := range []bool{false, true} {
+		cfg := Config{Handler: &app{}, Budget: NewBudget(1 << 20), NoStore: noStore}
+		r := newRigConfig(t, cfg)
+		f := func(what, response string, want bool) {
+			t.Helper()
+			if !strings.HasPrefix(response, "HTTP/1.1 ") || strings.Contains(response, "\r\nCache-Control: no-store\r\n") != want {
+				t.Errorf("%s with NoStore %t: %q", what, noStore, response)
+			}
+		}
+		answer := func(request string) string {
+			s := r.dial()
+			s.send(request)
+			return s.text()
+		}
+		f("an answer", answer(get("/now")), noStore)
+		f("a stream", answer(get("/replay")), noStore)
+		f("a broken body", answer("GET /later HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nz\r\n"), noStore)
+		f("a full server", string(cfg.Unavailable([]byte(get("/now")), "full")), noStore)
+		f("a post", answer("POST /now HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n"), false)
+	}
+}

@@ -96,6 +96,9 @@ type Config struct {
 	DecodeBodies bool
 	// Compress is the compression policy of the routes that negotiate it.
 	Compress fanout.Compress
+	// NoStore adds "Cache-Control: no-store" to each response to GET or HEAD that
+	// has no such field, except to a 101.
+	NoStore bool
 	// AccessLog writes one line per request: never a query (R15).
 	AccessLog bool
 	// LogPath, if set, masks secrets in a path for the access log.

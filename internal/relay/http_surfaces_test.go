@@ -51,6 +51,34 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 	fixture.WantStatusText(t, "last request", exchangeHead(t, c, f.Request("HEAD", "/healthz")), 200, "")
 }
 
+// Covers R31.
+func TestNoCacheMayKeepAnAnswerUnlessItSaysSo(t *testing.T) {
+	t.Parallel()
+	relay := fixture.StartAllSurfaces(t)
+	f := func(method, target, want string, headers ...string) {
+		t.Helper()
+		res := exchangeHead(t, relay.Connect(t), relay.Request(method, target, headers...))
+		if got := strings.Join(res.Header.Values("Cache-Control"), "|"); got != want {
+			t.Errorf("%s %s: %d with Cache-Control %q, want %q", method, target, res.Status, got, want)
+		}
+	}
+	for _, method := range []string{"GET", "HEAD"} {
+		for _, target := range []string{
+			"/healthz", "/readyz", "/events", "/.well-known/aep", "/connections", "/sessions", "/stream?filter=x", "/socket",
+			"/nothing", "/health", "/v1/status?ownerId=o", "/xrpc/_health", "/xrpc/nothing", fixture.FirehosePath, "/aep",
+		} {
+			f(method, target, "no-store", fixture.PublishAuth)
+			f(method, target, "no-store")
+		}
+		f(method, "/stream", "no-cache, no-store, no-transform", fixture.PublishAuth)
+		f(method, "/client.mjs", "no-cache")
+	}
+	f("OPTIONS", "/stream", "")
+	f("POST", "/nothing", "", "Content-Length: 0")
+	f("GET", "/socket", "", fixture.PublishAuth, "Upgrade: websocket", "Connection: Upgrade",
+		"Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: MDEyMzQ1Njc4OWFiY2RlZg==")
+}
+
 // Covers R48.
 func TestGzipOnEveryPostRoute(t *testing.T) {
 	t.Parallel()
