@@ -146,7 +146,7 @@ func (m *Module) Declare(s *settings.Set) {
 	s.Add("SLUICE_WATCH_TICK", aepserver.DefaultWatchTick.String(), settings.Seconds(&m.WatchTick, minWatchTick, maxWatchTick),
 		"how often watchers of sessions get the rows that have changed, from 10ms to 1m")
 	s.Add("SLUICE_BOARD", "on", settings.Enum(&m.Board, "on off", true, false),
-		"serve the board to browsers at /: on or off")
+		"serve the board to browsers at the root path: on or off")
 	s.Add(push.EnvSwitch, "on", settings.Enum(&m.Push, "on off", true, false),
 		"send notifications to the devices that ask for them on the board: on or off")
 	s.Optional(push.EnvHosts, "none", settings.List(&m.PushHosts, push.ParseHosts),

@@ -75,7 +75,7 @@ func (m *Module) Declare(s *settings.Set) {
 	s.Add(envReplayBytes, "128MiB", settings.Bytes(&c.ReplayBytes, 1),
 		"firehose: total size of the frames kept for replay; up to twice as much while a slow consumer needs them")
 	s.Add("FIREHOSE_SYNC_INTERVAL_MS", "100ms", interval(&c.SyncInterval),
-		"firehose: interval between syncs of an in-process producer's log; no effect on publishing over HTTP")
+		"firehose: has no effect, because this program has no in-process producer whose log it could sync")
 	s.Add("FIREHOSE_SEQ_FLOOR", "clock", settings.Value{Parse: m.parseFloor, Format: m.formatFloor},
 		"firehose: where frame numbers start: clock, auto (a new relay counts from 1) or a number")
 	s.Add("FIREHOSE_SEQ_RESERVE", "65536", settings.Int(&c.Reserve, 1, maxReserve),
