@@ -49,7 +49,9 @@ sessions are left out; an event that was published twice appears twice.
 With SLUICE_CLUSTER and without --data, it reads the stream in NATS, using the
 relay's SLUICE_CLUSTER_* variables. Times are those at which the relay stored the
 events. Places where events may be missing are reported on standard error, as are
-fleets whose oldest events were dropped for space.
+fleets whose oldest events were dropped for space. It warns if a named fleet or
+session has no event at all. Lines do not name their fleet, so without --fleet it
+also warns if it has written several fleets' events.
 
 Exit codes: 0 exported; 1 failed, or batches were damaged or trimmed meanwhile (the
 rest is exported); 78 usage.`
@@ -203,7 +205,13 @@ func (a *app) runHistoryExport(ctx context.Context, cmd *cli.Command) error {
 	}
 	out := bufio.NewWriterSize(a.JSONOut(), 64<<10)
 	var incomplete error
-	err = history.Export(ctx, log, sel, func(r *history.Record) error {
+	var lastFleet string
+	var isMixed bool
+	unknown, err := history.Export(ctx, log, sel, func(r *history.Record) error {
+		if r.Fleet != lastFleet {
+			isMixed = lastFleet != ""
+			lastFleet = r.Fleet
+		}
 		damage.exported(r.After.Time)
 		_, err := out.Write(append(cmdline.AppendJSON(out.AvailableBuffer(), r.Text), '\n'))
 		return err
@@ -217,8 +225,20 @@ func (a *app) runHistoryExport(ctx context.Context, cmd *cli.Command) error {
 			incomplete = errors.New("the export is incomplete")
 		}
 	})
-	return cmp.Or(err, out.Flush(), damage.finish(), incomplete)
+	err = cmp.Or(err, out.Flush())
+	for _, fleet := range unknown.Fleets {
+		cmdline.Warn(cmd, fmt.Sprintf("the history has no event of the fleet %q", fleet))
+	}
+	for _, session := range unknown.Sessions {
+		cmdline.Warn(cmd, fmt.Sprintf("the history has no event of the session %q", session))
+	}
+	if isMixed && len(sel.Fleets) == 0 {
+		cmdline.Warn(cmd, mixedFleetsWarning)
+	}
+	return cmp.Or(err, damage.finish(), incomplete)
 }
+
+const mixedFleetsWarning = "these events are from several fleets, and no line names its fleet; to keep them apart, export each with --fleet"
 
 // reportShares names the selected fleets whose events begin later than the log's (R1817).
 func (a *app) reportShares(ctx context.Context, log history.Source, sel history.Selection) error {

@@ -1,6 +1,7 @@
 package aepcmd
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"syscall"
@@ -9,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
 // Covers R850, R851 and R852.
@@ -32,7 +34,7 @@ func TestHistoryCommands(t *testing.T) {
 	f("export --fleet default --since 1h", cmdline.ExitOK, "^"+demo+other+"$", "^$")
 	f("export --session a,b", cmdline.ExitOK, "^"+other+"$", "^$")
 	f("export --data copy.db", cmdline.ExitOK, "^"+demo+"$", "^$")
-	for _, none := range []string{"--fleet blue", "--until 1h", "--since 2200-01-01T00:00:00Z"} {
+	for _, none := range []string{"--until 1h", "--fleet default --session a,b --until 1h", "--since 2200-01-01T00:00:00Z"} {
 		f("export "+none, cmdline.ExitOK, "^$", "^$")
 	}
 	f("export --since yesterday", cmdline.ExitUsage, "^$", "neither a time")
@@ -50,4 +52,37 @@ func TestHistoryCommands(t *testing.T) {
 	f("export", cmdline.ExitOK, "^"+demo+"$", `missing at batch 2 \(restored\)`)
 	env = append(env, "SLUICE_CLUSTER=nats://"+p.Addr)
 	f("restore copy.db", cmdline.ExitUsage, "^$", "nats stream restore")
+}
+
+// Covers R850.
+func TestExportWarnsOfUnknownNamesAndMixedFleets(t *testing.T) {
+	var grants string
+	for _, fleet := range []string{"blue", "green"} {
+		grants += fmt.Sprintf("[[grant]]\nname = %q\nfleet = %[1]q\nmay = [\"publish\"]\ntoken = \"token-of-%[1]s-0123456789\"\n", fleet)
+	}
+	env := []string{"SLUICE_DATA=" + t.TempDir(), "SLUICE_HISTORY=1MiB"}
+	p := cmdtest.Serve(t, append(env, testrelay.Access(t, grants))...)
+	for _, fleet := range []string{"blue", "green"} {
+		event := strings.NewReader(relaytest.Event{Session: fleet + "-job"}.JSON())
+		if o := sluice.Run(t, event, []string{"AEP_TOKEN=token-of-" + fleet + "-0123456789"}, "emit", "--url", "http://"+p.Addr); o.Code != cmdline.ExitOK {
+			t.Fatal(o.Stderr)
+		}
+	}
+	f := func(flags string, events int, warnings ...string) {
+		t.Helper()
+		var want string
+		for _, text := range warnings {
+			want += "sluice history export: warning: " + text + "\n"
+		}
+		o := sluice.Run(t, nil, env, strings.Fields("history export "+flags)...)
+		if o.Code != cmdline.ExitOK || strings.Count(o.Stdout, "\n") != events || o.Stderr != want {
+			t.Errorf("%s: exit %d, stdout %q, stderr %q", flags, o.Code, o.Stdout, o.Stderr)
+		}
+	}
+	f("", 2, mixedFleetsWarning)
+	f("--fleet blue --fleet green", 2)
+	f("--session blue-job", 1)
+	f("--fleet blue --session blue-job --until 1h", 0)
+	f("--fleet blue --fleet bleu --fleet bleu", 1, `the history has no event of the fleet "bleu"`)
+	f("--session blue-job --session jbo\x1b", 1, `the history has no event of the session "jbo\x1b"`)
 }

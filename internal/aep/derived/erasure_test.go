@@ -57,7 +57,7 @@ func (r *rig) wantStored(log history.Source, want ...string) {
 		exported.Event(record)
 		return nil
 	}
-	err := history.Export(r.t.Context(), log, history.Selection{}, export, func(why history.Gap, _ uint64) { exported.Gap(why, history.Cursor{}) })
+	_, err := history.Export(r.t.Context(), log, history.Selection{}, export, func(why history.Gap, _ uint64) { exported.Gap(why, history.Cursor{}) })
 	if err := errors.Join(readErr, err); err != nil || !slices.Equal(read, want) || !slices.Equal(exported, want) {
 		r.t.Errorf("read %v and exported %v, want %v; error %v", read, exported, want, err)
 	}
@@ -147,7 +147,7 @@ func TestTrimmingAnErasedFleetDuringAnExportIsNoGap(t *testing.T) {
 		r.erase()
 		event := func(*history.Record) error { return errors.New("an erased event was exported") }
 		gap := func(why history.Gap, batch uint64) { t.Errorf("a gap at batch %d: %v", batch, why) }
-		if err := history.Export(t.Context(), slowSource{r.file}, history.Selection{}, event, gap); err != nil {
+		if _, err := history.Export(t.Context(), slowSource{r.file}, history.Selection{}, event, gap); err != nil {
 			t.Error(err)
 		}
 	})

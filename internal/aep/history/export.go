@@ -32,13 +32,20 @@ func (s *Selection) hasTime(millis int64) bool {
 	return (s.Since.IsZero() || millis >= s.Since.UnixMilli()) && (s.Until.IsZero() || millis < s.Until.UnixMilli())
 }
 
+// remove takes the names of an event's fleet and session out of the selection.
+func (s *Selection) remove(r *Record) {
+	s.Fleets = slices.DeleteFunc(s.Fleets, func(name string) bool { return name == r.Fleet })
+	s.Sessions = slices.DeleteFunc(s.Sessions, func(name string) bool { return name == r.Session })
+}
+
 // Export calls event with the selected events that the log holds now, in its
 // order and without those of deleted sessions and erased fleets (R850). It calls gap with the number
 // of each batch at which events may be missing. The record is borrowed until return.
-func Export(ctx context.Context, log Source, sel Selection, event func(*Record) error, gap func(why Gap, batch uint64)) error {
+// unknown has the selected fleets and sessions of which the log has no event at any time.
+func Export(ctx context.Context, log Source, sel Selection, event func(*Record) error, gap func(why Gap, batch uint64)) (unknown Selection, err error) {
 	state, err := log.State(ctx)
 	if err != nil {
-		return err
+		return Selection{}, err
 	}
 	// A marker follows what it hides, so the markers need a pass of their own.
 	deleted := map[sessionKey]Cursor{}
@@ -53,15 +60,25 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 		return nil
 	})
 	if err != nil {
-		return err
+		return Selection{}, err
 	}
-	return scan(ctx, log, state, sel.Fleets, erased, gap, func(r *Record) error {
+	unknown.Fleets = slices.Compact(slices.Sorted(slices.Values(sel.Fleets)))
+	unknown.Sessions = slices.Compact(slices.Sorted(slices.Values(sel.Sessions)))
+	err = scan(ctx, log, state, sel.Fleets, erased, gap, func(r *Record) error {
 		isRemoved := erased.Hide(r) || r.After.Before(deleted[sessionKey{r.Fleet, r.Session}])
-		if r.Kind != KindEvent || !sel.hasSession(r) || !sel.hasTime(r.After.Time) || isRemoved {
+		if r.Kind != KindEvent || isRemoved {
+			return nil
+		}
+		unknown.remove(r)
+		if !sel.hasSession(r) || !sel.hasTime(r.After.Time) {
 			return nil
 		}
 		return event(r)
 	})
+	if err != nil {
+		return Selection{}, err
+	}
+	return unknown, nil
 }
 
 // scan visits the records of a log in this state, each with its place set. If retention removes

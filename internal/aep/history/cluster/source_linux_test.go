@@ -28,7 +28,7 @@ func TestExportReadsAStreamAndCreatesNone(t *testing.T) {
 	}
 	defer source.Close()
 	var got string
-	err = history.Export(t.Context(), source, history.Selection{}, func(r *history.Record) error {
+	_, err = history.Export(t.Context(), source, history.Selection{}, func(r *history.Record) error {
 		got += r.Session
 		return nil
 	}, func(why history.Gap, _ uint64) { got += string(why) })

@@ -18,7 +18,7 @@ func export(t *testing.T, path string) (text string) {
 	t.Helper()
 	f, err := OpenFile(path)
 	wantErr(t, err, nil)
-	err = history.Export(t.Context(), f, history.Selection{}, func(r *history.Record) error {
+	_, err = history.Export(t.Context(), f, history.Selection{}, func(r *history.Record) error {
 		text += r.Session
 		return nil
 	}, func(why history.Gap, batch uint64) { text += fmt.Sprintf("(%s %d)", why, batch) })
