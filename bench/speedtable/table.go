@@ -154,7 +154,7 @@ func (t Table) layout() results.Layout {
 			{Title: "Fan-out: deliveries a second, with a p99 under 1 s", Load: fanOut, Measure: results.DeliveriesPerSecond},
 			{Title: "Fan-out: deliveries a second, with a p99 under 100 ms", Load: quickFanOut, Measure: results.DeliveriesPerSecond},
 			{Title: "Small streams: events a second, with a p99 under 250 ms", Load: streams, Measure: results.EventsPerSecond},
-			{Title: "An idle connection's memory, with TLS", Load: oneEvent, Measure: fleetload.InUsePerConnection},
+			{Title: "An idle connection's heap and stacks, with TLS", Load: oneEvent, Measure: fleetload.InUsePerConnection},
 			{Title: "A quiet relay: the median latency", Load: quiet, Measure: results.P50},
 			{Title: "100 streaming sessions: the median latency", Load: deltas, Measure: results.P50},
 		},
