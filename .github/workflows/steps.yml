@@ -62,7 +62,7 @@ jobs:
           package-manager-cache: false
       - name: Install micromamba for Kubernetes' tools
         if: matrix.step == 'slow-install'
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       # Each step compiles with its own flags, so it has its own cache.
