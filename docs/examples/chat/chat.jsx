@@ -29,7 +29,10 @@ const timeZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
 export function Chat({ id, url, session }) {
 	const api = `/chats/${id}`;
 	const sluice = useMemo(() => connect({ url, token, keepToken: true }), [url]);
-	const transport = useMemo(() => new SluiceTransport({ sluice, session, api }), [sluice, session, api]);
+	const transport = useMemo(() => new SluiceTransport({
+		sluice, session, api,
+		prepareSendMessagesRequest: ({ trigger, messages }) => ({ body: { trigger, message: messages.at(-1) } }),
+	}), [sluice, session, api]);
 	const [questions, setQuestions] = useState(/** @type {Event[]} */ ([]));
 	const [refusal, setRefusal] = useState(/** @type {Refusal | undefined} */ (undefined));
 	const { messages, setMessages, sendMessage, regenerate, resumeStream, addToolOutput, status, error } = useChat({

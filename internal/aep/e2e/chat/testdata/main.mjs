@@ -23,6 +23,7 @@ async function withoutFaults() {
 	await controls.stop(alice);
 	await controls.approve(alice, await signIn(browser, alice.site, "bob"));
 	await messages.change(alice);
+	await messages.outgrowAPost(alice);
 	await messages.switchChats(alice);
 	await messages.remove(alice);
 	await messages.recover(alice);

@@ -49,6 +49,35 @@ export async function change(alice) {
 }
 
 /** @param {User} alice */
+export async function outgrowAPost(alice) {
+	say("a chat goes on when it is larger than the 4 MiB that a post may have");
+	const chat = new Chat(alice, "large");
+	const tab = await chat.open();
+	for (const name of ["one.png", "two.png"]) {
+		await tab.getByLabel("Attachment").setInputFiles({ name, mimeType: "image/png", buffer: Buffer.alloc(1_700_000) });
+		await chat.send(tab, "Look", `[${name}] Look`);
+		await chat.ends("finished", "image/png Look");
+	}
+	await chat.send(tab, "Say … again");
+	await chat.streams("Say");
+	alice.site.proceed();
+	await chat.ends("finished", "Say … again");
+
+	say("so do Regenerate, an edit and a tool's result");
+	await button(tab, "Regenerate").last().click();
+	chat.lines.pop();
+	await chat.streams("Say");
+	alice.site.proceed();
+	await chat.ends("finished", "Say … again");
+	tab.once("dialog", (dialog) => dialog.accept("time zone"));
+	await button(tab, "Edit").last().click();
+	chat.lines.splice(-2, 2, "user: time zone");
+	await chat.ends("finished", "[timeZone: done] Europe/Lisbon");
+	await chat.isSaved();
+	await chat.close();
+}
+
+/** @param {User} alice */
 export async function switchChats(alice) {
 	say("switching chats during a reply leaks no socket");
 	const chat = new Chat(alice, "first");
