@@ -209,6 +209,14 @@ func TestCommandIsIncompleteIfHiddenTextMayRun(t *testing.T) {
 	}
 }
 
+func TestAQueryInQuotesIsNoAssignment(t *testing.T) {
+	checkHidden(t, "Bearer "+rand.Text(), `
+curl "https://api.example/v1?a=1&b=2" -H "Authorization: §"
+curl 'https://api.example/v1?a=1&b=2' -H 'Authorization: §'
+curl -d "a=1&b=2" -H "Authorization: §" https://api.example
+curl -s "https://api.example/v1?a=1&b=" \↵  -H "Authorization: §"`)
+}
+
 func TestDescriptionDoesNotRepeatASecret(t *testing.T) {
 	value := weakPassword()
 	if got := ask("mysql -p"+value, " (log in with "+value+")", aep.LevelRedacted); strings.Contains(got.String(), value) {
