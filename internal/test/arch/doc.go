@@ -4,8 +4,8 @@
 // It checks:
 //
 //   - Import arrows: cmd -> internal -> engine, codec. The allowed arrows,
-//     the packages with narrower rules and the one home of each third-party
-//     library are tables in rules_test.go, with the same content as the
+//     the packages with narrower rules and those that may import each
+//     third-party library are tables in rules_test.go, which agree with the
 //     package map of ARCHITECTURE.md. floors_test.go has the order within
 //     internal. A new arrow is a change to the table and to the map.
 //   - Suites: nothing outside a suite imports it. Shared code is in internal/testrig.
