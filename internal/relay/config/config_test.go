@@ -146,7 +146,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 			MaxConns: 7, Loops: 8, LogFormat: "json", LogLevel: slog.LevelWarn, TokenFile: "/run/tokens", Admin: "[::1]:9",
 			AccessFile:    "/run/access",
 			MaxConnsPerIP: 6, Drain: 12 * time.Second,
-			TrustedProxies: []string{"10.0.0.0/8", "::1"}, AccessLog: true, Compress: fanout.CompressOn, SendBufferBytes: 16384, GCPercent: 13,
+			TrustedProxies: []string{"10.0.0.0/8", "::1"}, AccessLog: true, Compress: fanout.CompressOn, SendBufferBytes: 16384, GCPercent: 13, ownGCPercent: true,
 			MemoryLimitBytes: 14 << 10, Profile: "edge", ShutdownDelay: 15 * time.Second, IdleTimeout: 16 * time.Minute,
 			Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Named: true, Data: "/srv/data", DataSet: true,
 		},
