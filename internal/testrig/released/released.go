@@ -25,6 +25,7 @@ const (
 	V150 = "08bf0a273001195e1622f07a1acf7206761928a9"
 	V160 = "ad1ef1070b7ae9c3880c65b81c9a1ceefa3bb2d6"
 	V170 = "55e4655463deefd21043c04b6a4b0ce96204ab2b"
+	V180 = "ffd05e91b8200e9a3a956ce13f8022818ff11a78"
 )
 
 // marker is in the names of the tests that "make test" skips.
