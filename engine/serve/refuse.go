@@ -84,7 +84,7 @@ func withField(fields []http1.Field, name, value string) []http1.Field {
 
 // forbidsStoring reports whether Config.NoStore applies to a request.
 func (cfg *Config) forbidsStoring(h *http1.Head) bool {
-	return cfg.NoStore && (string(h.Method) == "GET" || string(h.Method) == "HEAD")
+	return cfg.NoStore && h.RouteMethod() == "GET"
 }
 
 // withNoStore is withField for Config.NoStore, if that applies.
