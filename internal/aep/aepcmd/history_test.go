@@ -37,6 +37,7 @@ func TestHistoryCommands(t *testing.T) {
 	for _, none := range []string{"--until 1h", "--fleet default --session a,b --until 1h", "--since 2200-01-01T00:00:00Z"} {
 		f("export "+none, cmdline.ExitOK, "^$", "^$")
 	}
+	f("export --fleet blue", cmdline.ExitOK, "^$", `no event of the fleet "blue"`)
 	f("export --since yesterday", cmdline.ExitUsage, "^$", "neither a time")
 	f("export --since 1h --until 2h", cmdline.ExitUsage, "^$", "earlier than")
 	f("export --session=", cmdline.ExitUsage, "^$", "session")
