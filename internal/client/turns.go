@@ -40,7 +40,7 @@ type Turns struct {
 	running   int
 	repeating int       // of the running steps, those that were refused before and may be again
 	overlaps  int       // how many steps have begun while another ran
-	suspect   bool      // steps have overlapped since one was last refused alone
+	suspect   bool      // since a step was last refused alone, steps have overlapped or one has lingered
 	resized   time.Time // when a step was last refused, or one more was let run
 }
 
@@ -70,6 +70,9 @@ type Step struct {
 	// CloseIdle, unless nil, is called before a repeat: the steps that have ended meanwhile have
 	// left idle connections.
 	CloseIdle func()
+	// Lingers says that the step's connection may still count after the step has ended. The next
+	// step is then repeated if it is refused, although the two did not overlap.
+	Lingers bool
 }
 
 // Run runs a step, and repeats it while the caller's other connections may be why it is refused.
@@ -90,7 +93,7 @@ func (t *Turns) Run(ctx context.Context, s Step) error {
 		}
 		err := s.Do(func() { t.admit(me) })
 		wait, crowded := s.Crowded(err)
-		if !t.leave(me, crowded) {
+		if !t.leave(me, crowded, s.Lingers) {
 			return err
 		}
 		notBefore = time.Now().Add(wait)
@@ -204,14 +207,16 @@ func (t *Turns) endRepeatLocked(me *turn) {
 }
 
 // leave ends an attempt, and reports whether the step is queued for another.
-func (t *Turns) leave(me *turn, crowded bool) (again bool) {
+func (t *Turns) leave(me *turn, crowded, lingers bool) (again bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.running--
 	t.endRepeatLocked(me)
 	alone := t.overlaps == me.overlaps
 	switch {
-	case !crowded, me.refusals == maxRepeats:
+	case !crowded:
+		t.suspect = t.suspect || lingers
+	case me.refusals == maxRepeats:
 	case !alone, me.refusals == 0 && t.suspectLocked(me):
 		again = true
 	default:
@@ -294,6 +299,7 @@ func (r *Relay) InLongTurn(ctx context.Context, do func(admitted func()) error) 
 			}
 		},
 		CloseIdle: r.HTTP.CloseIdleConnections,
+		Lingers:   true,
 	})
 }
 

@@ -45,6 +45,12 @@ func (l *limited) serve(d time.Duration, admitted func()) error {
 	return nil
 }
 
+func (l *limited) setLimit(n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.limit = n
+}
+
 // run has each worker make some requests of a duration, and returns how many have failed.
 func (l *limited) run(ctx context.Context, workers, each int, d time.Duration) (failed int) {
 	ctx = WithTurns(ctx)
@@ -91,6 +97,24 @@ func TestStepsDoNotWaitWithoutARefusal(t *testing.T) {
 	})
 }
 
+// Steps that are started together need not overlap, because one may end before the other's goroutine runs.
+// Covers R4460 and R4461.
+func TestStepAfterAnotherIsRepeatedOnce(t *testing.T) {
+	for counted, wantFailed := range map[time.Duration]int{CloseLag: 0, time.Hour: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			l, ctx := &limited{limit: 1}, WithTurns(t.Context())
+			if l.run(ctx, 1, 1, trip) > 0 {
+				t.Fatal("the first step has failed")
+			}
+			l.setLimit(0) // its connection still counts
+			defer time.AfterFunc(counted, func() { l.setLimit(1) }).Stop()
+			if failed := l.run(ctx, 1, 1, trip); failed != wantFailed || l.requests != 3 {
+				t.Errorf("a connection counts for %v: %d have failed, after %d requests", counted, failed, l.requests)
+			}
+		})
+	}
+}
+
 // Covers R4461.
 func TestBusyRelayFailsPromptly(t *testing.T) {
 	for steps, requests := range map[int]int{1: 1, 3: 6} {
@@ -109,11 +133,7 @@ func TestStepsOverlapAgainAfterAPassingRefusal(t *testing.T) {
 	for _, d := range []time.Duration{trip, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			l := &limited{limit: 1}
-			time.AfterFunc(trip/2, func() {
-				l.mu.Lock()
-				defer l.mu.Unlock()
-				l.limit = 8
-			})
+			time.AfterFunc(trip/2, func() { l.setLimit(8) })
 			if failed := l.run(t.Context(), 8, 100, d); failed > 0 || l.most != 8 {
 				t.Errorf("steps of %v: %d have failed, and at most %d ran at once", d, failed, l.most)
 			}
@@ -127,11 +147,7 @@ func TestLongStepsWaitOnlyAtALimit(t *testing.T) {
 	for _, limit := range []int{1, 6, steps} {
 		synctest.Test(t, func(t *testing.T) {
 			l, began := &limited{reportsAdmission: true}, time.Now()
-			time.AfterFunc(trip/2, func() {
-				l.mu.Lock()
-				defer l.mu.Unlock()
-				l.limit = limit
-			})
+			time.AfterFunc(trip/2, func() { l.setLimit(limit) })
 			failed := l.run(t.Context(), steps, 1, time.Minute)
 			rounds := time.Duration(steps / limit)
 			if took := time.Since(began); failed > 0 || took > rounds*(time.Minute+10*time.Second) {
