@@ -29,8 +29,9 @@ const (
 // Nobody tells a client that limit, and nginx's refusal looks like that of a relay that is down. So
 // Turns finds out by trying. A refused step joins a queue, and each step that ends gives its place
 // to the first in the queue. A refused step gives none, so the number of running steps falls
-// to what the limit allows. A step that is refused when it runs alone has met something
-// else, and fails. While there is no refusal, nothing waits.
+// to what the limit allows. A step that is refused when it runs alone is repeated once if an
+// earlier connection may still count. Otherwise it has met something else, and fails. While there
+// is no refusal, nothing waits.
 //
 // The zero value is ready. Any goroutine may use it.
 type Turns struct {
@@ -40,7 +41,7 @@ type Turns struct {
 	running   int
 	repeating int       // of the running steps, those that were refused before and may be again
 	overlaps  int       // how many steps have begun while another ran
-	suspect   bool      // since a step was last refused alone, steps have overlapped or one has lingered
+	suspect   bool      // since a step was last refused alone, steps have overlapped or one with Lingers has ended
 	resized   time.Time // when a step was last refused, or one more was let run
 }
 
