@@ -56,6 +56,7 @@ type Usage struct {
 	listing.Counts
 	SessionLimit                               int
 	BufferedEvents, BufferedBytes, BufferLimit int64
+	PackedBytes                                int64
 	IndexBytes                                 int64
 	Holds                                      []hub.Hold
 	CatchUp                                    report.CatchUp
@@ -65,6 +66,7 @@ type Usage struct {
 func (r *running) metrics(m *report.Metrics) {
 	u := Usage{Counts: r.Counts(), SessionLimit: r.SessionLimit(), BufferLimit: r.BufferLimit(), Holds: r.Hub().Holds()}
 	_, u.BufferedEvents, u.BufferedBytes = r.Buffered()
+	u.PackedBytes = r.Hub().PackedBytes()
 	u.Places = r.Hub().Places()
 	h := r.history.Load()
 	u.IndexBytes = r.SummaryBytes()
@@ -122,6 +124,7 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	m.Gauge("sluice_buffered_events", "Events kept for replay in all sessions.", u.BufferedEvents)
 	m.Gauge("sluice_buffered_bytes", "Bytes of the events kept for replay in all fleets. A fleet that reaches AEP_BUFFER_BYTES drops its old events.", u.BufferedBytes)
 	m.Gauge("sluice_buffered_limit_bytes", "Limit of sluice_buffered_bytes, summed over the fleets in use.", u.BufferLimit)
+	m.Gauge("sluice_buffered_packed_bytes", "Estimated memory of the buffered events that are packed, which garbage collections skip.", u.PackedBytes)
 	m.Gauge("sluice_index_bytes", "Estimated memory of the sessions' summaries and of the history's index.", u.IndexBytes)
 	m.Gauge("sluice_streams", "Live event streams (SSE).", u.Streams)
 	m.Gauge("sluice_sockets", "Open WebSockets.", u.Connections)
