@@ -1,6 +1,9 @@
 package aep
 
-import "unsafe"
+import (
+	"strings"
+	"unsafe"
+)
 
 // Event is an admitted event, created by Scanner.Event. It is immutable and
 // safe for concurrent use. Strings and slices returned by its methods share its
@@ -33,6 +36,13 @@ type Event struct {
 // Clone allocates a copy that shares the event's bytes. If e is a field of a larger
 // value, the copy does not keep that value alive.
 func (e *Event) Clone() *Event { return new(*e) }
+
+// DeepClone is Clone, but also copies the event's bytes.
+func (e *Event) DeepClone() *Event {
+	c := e.Clone()
+	c.body = strings.Clone(e.body)
+	return c
+}
 
 // Text returns the event's JSON as received, without surrounding white space.
 // Text that contained CR or LF is compacted to one line (R194). Shared,

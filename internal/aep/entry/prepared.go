@@ -44,6 +44,15 @@ func (k FleetKey) StoredEntry(ev *aep.Event, r *history.Record) (*stream.Entry, 
 	return e, p.key
 }
 
+// CopyStored returns a copy of a result of StoredEntry, with a text of its own. The entry must not
+// be in the log yet.
+func CopyStored(e *stream.Entry) *stream.Entry {
+	ev := EventOf(e).DeepClone()
+	p := &packed[storedEvent]{event: *e.Event.(*storedEvent)}
+	p.event.logged = logged(*ev)
+	return initEntry(&p.entry, &p.event, ev, storedEventBytes)
+}
+
 func (e *storedEvent) place(after history.Cursor, waited time.Duration) {
 	e.batch = after.Batch
 	e.index = after.Index

@@ -1,7 +1,10 @@
 package entry
 
 import (
+	"reflect"
 	"testing"
+	"time"
+	"unsafe"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -28,5 +31,22 @@ func TestAPreparedEntryIsUsedOnceAndOnlyByItsFleet(t *testing.T) {
 	}
 	if again, _ := erased.StoredEntry(ev, r); again == made {
 		t.Error("one entry was handed out twice")
+	}
+}
+
+func TestACopyOfAStoredEntryIsEqualAndSharesNoText(t *testing.T) {
+	const text = `{"aep":"0.1","id":"1","type":"progress.status","time":"t","source":"x","agent":"a","session":"s","seq":1}`
+	r := &history.Record{Text: []byte(text), After: history.Cursor{Batch: 7, Index: 3, Time: 1000}, Waited: time.Second}
+	ev, err := ParseRecord(new(aep.Scanner), r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e, _ := NewFleetKey(1, "blue").StoredEntry(ev, r)
+	c := CopyStored(e)
+	if !reflect.DeepEqual(c, e) {
+		t.Errorf("got %+v, want %+v", c, e)
+	}
+	if c.Event == e.Event || &c.Base()[0] == &e.Base()[0] || unsafe.StringData(c.Session) == unsafe.StringData(e.Session) {
+		t.Error("the copy keeps the original alive")
 	}
 }

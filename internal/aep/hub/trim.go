@@ -73,9 +73,12 @@ func (h *Hub) SharedBufferBytes() int64 {
 }
 
 // BufferLevel returns the size to which the largest of some buffers must shrink to fit into room.
-// They must exceed it.
+// If they already fit, it returns room.
 func BufferLevel(sizes []int64, room int64) int64 {
-	level, _ := equalShare(sizes, room)
+	level, over := equalShare(sizes, room)
+	if !over {
+		return room
+	}
 	return level
 }
 

@@ -23,31 +23,23 @@ type refilling struct {
 	k *sink
 	// found has the entries that were read, the newest first. An element without a fleet marks
 	// a place where events could not be read.
-	found []refilled
+	found refillStack
 	// partial has the fleets that reached their byte limit during the refill. Their buffers
 	// cannot tell which events were left out.
 	partial map[*hub.Fleet]bool
 	// forgotten has, for each fleet, the latest write to any session of which no event is
 	// restored.
 	forgotten map[*hub.Fleet]summary.Place
-	// evicted has the last event of each session that the session buffers had evicted before
-	// the restart. Recovery restores only that one event of such a session, so the buffers must
+	// evicted has each session that the session buffers had evicted before
+	// the restart. Recovery restores only the last event of such a session, so the buffers must
 	// be told that its earlier events are missing, in case they keep it. Under memory pressure,
 	// they may keep these sessions and evict others.
-	evicted []refilled
+	evicted []*sessionEnd
 	// ends has the sessions that were last written before the checkpoint.
 	ends []*sessionEnd
 	// needs has the most that the refill reads of each fleet.
 	needs  map[string]history.Need
 	shared sharedRoom
-}
-
-type refilled struct {
-	fleet *hub.Fleet
-	entry *stream.Entry
-	key   session.Key
-	at    summary.Place
-	rank  int // of its session in the fleet; 0 is the most recently written
 }
 
 // refill restores the session buffers to what they held when upTo was the last batch of the
@@ -60,6 +52,7 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 	for _, f := range k.s.hub.All() {
 		wants = append(wants, r.wantsOf(k.derived.Fleet(f.Name), upTo)...)
 	}
+	isLowered := r.shared.lowerTo(k.s.hub.Memory.Refill, wants)
 	k.j.ExpectGather(r.needs)
 	if err := k.j.Gather(ctx, upTo, wants, r.noteLoss); err != nil {
 		return err
@@ -69,7 +62,7 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 	}
 	defer k.s.Wake()
 	slices.SortFunc(r.ends, func(a, b *sessionEnd) int { return a.write.At.Compare(b.write.At) })
-	for _, next := range slices.Backward(r.found) {
+	for next := range r.found.drain {
 		if next.fleet == nil {
 			k.derived.Lose(derived.Loss{Cause: derived.NotRefilled})
 			continue
@@ -78,22 +71,42 @@ func (k *sink) refill(ctx context.Context, upTo uint64) error {
 		if at, ok := r.forgotten[next.fleet]; ok && at.Compare(next.at) < 0 {
 			r.noteForgotten(next.fleet)
 		}
-		for !k.s.rebuffer(next.fleet, next.entry, next.key) {
-			if !k.awaitRoom(ctx) {
-				return ctx.Err()
-			}
+		if err := r.putBack(ctx, next); err != nil {
+			return err
 		}
 	}
 	r.noteEndsBefore(summary.Place{Batch: upTo + 1})
 	for f := range r.forgotten {
 		r.noteForgotten(f)
 	}
-	for _, last := range r.evicted {
-		last.fleet.Buffers.NoteLateStart(last.entry.Session)
+	for _, end := range r.evicted {
+		end.fleet.Buffers.NoteLateStart(end.write.Session)
+	}
+	if isLowered {
+		r.shared.trimSlack()
 	}
 	for _, f := range k.s.hub.All() {
 		f.Buffers.NoteSparseLog(k.s.hub.Events.Next())
 	}
+	return nil
+}
+
+// putBack puts an entry into its buffer, and waits for room in the log if necessary.
+//
+// The entries that were read lie side by side in the heap, and the few that are never packed would
+// keep nearly all those pages in use. So under a memory limit the buffers get copies. The pages
+// then become free one after another, and the copies fill the holes that packing leaves.
+func (r *refilling) putBack(ctx context.Context, next refilled) error {
+	s := r.k.s
+	if s.hub.Memory.Limited() {
+		next.entry = entry.CopyStored(next.entry)
+	}
+	for !s.rebuffer(next.fleet, next.entry, next.key) {
+		if !r.k.awaitRoom(ctx) {
+			return ctx.Err()
+		}
+	}
+	s.hub.PackRestored()
 	return nil
 }
 
@@ -102,7 +115,7 @@ func (r *refilling) noteForgotten(f *hub.Fleet) {
 	delete(r.forgotten, f)
 }
 
-func (r *refilling) noteLoss() { r.found = append(r.found, refilled{}) }
+func (r *refilling) noteLoss() { r.found.push(refilled{}) }
 
 // wantsOf returns the reads of the history that refill the buffers of a fleet's most recent
 // sessions at a start. It asks for one event more than each buffer can keep, and for the last
@@ -149,12 +162,13 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 				end.isRefused = true
 				return false
 			}
-			size := r.take(f, record, i)
-			room -= size
-			if last := r.found[len(r.found)-1]; i >= held && last.entry != nil && last.entry.Seq > 0 {
-				r.evicted = append(r.evicted, last)
+			if e := r.take(f, record, i); e != nil {
+				if i >= held && e.Seq > 0 {
+					r.evicted = append(r.evicted, end)
+				}
+				room -= int64(e.SizeBytes)
+				r.share(f, int64(e.SizeBytes))
 			}
-			r.share(f, size)
 			// Count only events that were stored in sequence. A resent or late event may not
 			// take a slot in the buffer.
 			if batch := record.After.Batch; batch >= extent.First && extent.InOrder(batch) {
@@ -175,18 +189,18 @@ func later(a, b summary.Place) summary.Place {
 	return a
 }
 
-// take keeps a record, and returns the size of its entry.
-func (r *refilling) take(f *hub.Fleet, record *history.Record, rank int) int64 {
+// take keeps a record, and returns its entry, or nil if it is invalid.
+func (r *refilling) take(f *hub.Fleet, record *history.Record, rank int) *stream.Entry {
 	f.TakePlace()
 	ev, err := entry.ParseRecord(&r.k.scanner, record)
 	if err != nil {
 		r.k.logSkipped(record, err)
 		r.noteLoss()
-		return 0
+		return nil
 	}
 	e, key := f.Key.StoredEntry(ev, record)
-	r.found = append(r.found, refilled{f, e, key, summary.PlaceOf(record.After), rank})
-	return int64(e.SizeBytes)
+	r.found.push(refilled{f, e, key, summary.PlaceOf(record.After), rank})
+	return e
 }
 
 // rebuffer puts an event back into its session buffer and the in-memory log, during recovery.

@@ -1,13 +1,14 @@
 package store
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // roomSlack lets a refill exceed the shared room by 1/roomSlack, so that it is seldom cut.
@@ -27,6 +28,31 @@ func newSharedRoom(room int64) sharedRoom {
 }
 
 func (s *sharedRoom) join(f *hub.Fleet) { s.sizes[f] = 0 }
+
+// lowerTo applies memory.Plan.Refill, and reports whether that has lowered the room. The default
+// fleet alone is exempt: its own bound fits into the limit, and ends its reads without any slack.
+func (s *sharedRoom) lowerTo(most int64, wants []*history.Want) bool {
+	isOfOtherFleet := func(w *history.Want) bool { return w.Fleet != auth.DefaultFleet }
+	if most == 0 || most >= s.room || !slices.ContainsFunc(wants, isOfOtherFleet) {
+		return false
+	}
+	s.room = most
+	return true
+}
+
+// trimSlack trims the refilled buffers to a lowered room, as the hub does for the whole one. How
+// much of the slack is in use depends on when the last cut came. If that stayed, a higher limit
+// could restore less than a lower one.
+func (s *sharedRoom) trimSlack() {
+	var sizes []int64
+	for f := range s.sizes {
+		sizes = append(sizes, f.Buffers.Bytes())
+	}
+	level := hub.BufferLevel(sizes, s.room)
+	for f := range s.sizes {
+		f.Buffers.TrimTo(level)
+	}
+}
 
 // isCut reports whether a fleet's session of some rank takes no more entries. That is final,
 // because the level at which all fleets fit can only fall.
@@ -53,27 +79,49 @@ func (r *refilling) share(f *hub.Fleet, size int64) {
 // its old entries.
 func (r *refilling) cutTo(level int64) {
 	s := &r.shared
-	var ranked []refilled
-	for _, e := range r.found {
-		if s.sizes[e.fleet] > level {
-			ranked = append(ranked, e)
+	left := map[*hub.Fleet]int64{} // what the session at the fleet's cut may keep
+	for f, sizes := range r.sessionSizesAbove(level) {
+		rank := 0
+		left[f] = level
+		for sizes[rank] <= left[f] {
+			left[f] -= sizes[rank]
+			rank++
+		}
+		s.cutRanks[f] = rank
+		r.partial[f] = true
+	}
+	r.found.deleteFunc(func(e refilled) bool {
+		if _, isAbove := left[e.fleet]; !isAbove || !s.isCut(e.fleet, e.rank) {
+			return false
+		}
+		size := int64(e.entry.SizeBytes)
+		if e.rank == s.cutRanks[e.fleet] {
+			left[e.fleet] -= size
+			if left[e.fleet] >= 0 {
+				return false
+			}
+		}
+		s.sizes[e.fleet] -= size
+		s.total -= size
+		return true
+	})
+}
+
+// sessionSizesAbove returns the bytes found for each session, by rank, of the sharing fleets that
+// exceed a size.
+func (r *refilling) sessionSizesAbove(level int64) map[*hub.Fleet]map[int]int64 {
+	sizes := map[*hub.Fleet]map[int]int64{}
+	for f, size := range r.shared.sizes {
+		if size > level {
+			sizes[f] = map[int]int64{}
 		}
 	}
-	slices.SortStableFunc(ranked, func(a, b refilled) int { return cmp.Compare(a.rank, b.rank) })
-	cut := map[*stream.Entry]bool{}
-	for _, e := range slices.Backward(ranked) {
-		if s.sizes[e.fleet] <= level {
-			continue
+	for e := range r.found.all {
+		if byRank := sizes[e.fleet]; byRank != nil {
+			byRank[e.rank] += int64(e.entry.SizeBytes)
 		}
-		cut[e.entry] = true
-		r.partial[e.fleet] = true
-		s.cutRanks[e.fleet] = e.rank
-		s.sizes[e.fleet] -= int64(e.entry.SizeBytes)
-		s.total -= int64(e.entry.SizeBytes)
 	}
-	isCut := func(e refilled) bool { return cut[e.entry] }
-	r.found = slices.DeleteFunc(r.found, isCut)
-	r.evicted = slices.DeleteFunc(r.evicted, isCut)
+	return sizes
 }
 
 // sessionEnd is where a session ends, according to its summary.

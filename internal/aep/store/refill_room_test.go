@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/session"
@@ -22,13 +23,13 @@ func TestARefillKeepsToTheSharedRoom(t *testing.T) {
 	for batch := uint64(newest); batch > 0; batch-- {
 		for _, f := range []*hub.Fleet{busier, busy, quiet, own} {
 			if batch%every[f] == 0 && !r.shared.isCut(f, 0) {
-				r.found = append(r.found, refilled{fleet: f, entry: &stream.Entry{SizeBytes: entryBytes}, at: summary.Place{Batch: batch}})
+				r.found.push(refilled{fleet: f, entry: &stream.Entry{SizeBytes: entryBytes}, at: summary.Place{Batch: batch}})
 				r.share(f, entryBytes)
 			}
 		}
 	}
 	counts := map[*hub.Fleet]uint64{}
-	for _, e := range r.found[1:] {
+	for _, e := range slices.Collect(r.found.all)[1:] {
 		if want := newest - counts[e.fleet]*every[e.fleet]; e.at.Batch != want {
 			t.Fatalf("a fleet has kept batch %d in place of %d", e.at.Batch, want)
 		}
@@ -53,7 +54,7 @@ func TestARefillKeepsAllOfASessionThatIsStillInUse(t *testing.T) {
 	r.shared.join(f)
 	take := func(rank int) {
 		if !r.shared.isCut(f, rank) {
-			r.found = append(r.found, refilled{fleet: f, entry: &stream.Entry{SizeBytes: entryBytes}, rank: rank})
+			r.found.push(refilled{fleet: f, entry: &stream.Entry{SizeBytes: entryBytes}, rank: rank})
 			r.share(f, entryBytes)
 		}
 	}
@@ -64,10 +65,11 @@ func TestARefillKeepsAllOfASessionThatIsStillInUse(t *testing.T) {
 		}
 	}
 	counts := map[int]int{}
-	for _, e := range r.found {
+	found := slices.Collect(r.found.all)
+	for _, e := range found {
 		counts[e.rank]++
 	}
-	if counts[0] != batches || counts[1] != 10 || len(r.found)*entryBytes > room+room/roomSlack || !r.partial[f] {
+	if counts[0] != batches || counts[1] != 10 || len(found)*entryBytes > room+room/roomSlack || !r.partial[f] {
 		t.Errorf("the sessions have %v entries by rank, want all of the most recent ones within the room, and a gap", counts)
 	}
 }
@@ -80,7 +82,7 @@ func TestARefillRemembersWhereACutSessionEnded(t *testing.T) {
 	r.shared.join(f)
 	write := summary.LastWrite{Session: "cut", At: summary.Place{Batch: 2}}
 	r.ends = []*sessionEnd{{fleet: f, rank: 1, write: write, highest: stream.Sequence{Seq: 7}}}
-	r.found = []refilled{{fleet: f, entry: &stream.Entry{SizeBytes: 100}, rank: 1}}
+	r.found.push(refilled{fleet: f, entry: &stream.Entry{SizeBytes: 100}, rank: 1})
 	r.share(f, 100)
 	for _, batch := range []uint64{1, 3} {
 		r.noteEndsBefore(summary.Place{Batch: batch})

@@ -150,6 +150,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	}
 	k.s.applied.mu.Lock()
 	defer k.s.applied.mu.Unlock()
+	if k.s.restoring.Load() {
+		k.s.hub.PackRestored()
+	}
 	k.derived.BeforeBatch(records[0].After)
 	var f, noted *hub.Fleet
 	for i := range records {

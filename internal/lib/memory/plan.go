@@ -10,6 +10,8 @@ const (
 	besideBuffersBytes = 576 * mebibyte
 	// usualBufferBytes is what the buffers take where more would fit.
 	usualBufferBytes = 1024 * mebibyte
+	// wholeRefillLimitBytes is the highest limit under which a start refills the buffers' whole part.
+	wholeRefillLimitBytes = 2048 * mebibyte
 	// minBudgetBytes keeps a relay working under a limit that is too small for it.
 	minBudgetBytes = 8 * mebibyte
 )
@@ -24,6 +26,10 @@ type Plan struct {
 	// Buffers is the most for the replay buffers of all fleets, Window for the live
 	// window, and Budget for each other holder.
 	Buffers, Window, Budget int64
+	// Refill, unless it is 0, is the most that a start puts back into the buffers that several
+	// fleets share. Under a high limit, Buffers is nearly all of the room. But a start has to read
+	// more events than it keeps, before it knows each fleet's share (R4496).
+	Refill int64
 }
 
 // NewPlan divides limit, which is 0 for none. soft is the operator's GOMEMLIMIT, or 0.
@@ -37,6 +43,9 @@ func NewPlan(limit, soft int64) Plan {
 	p.Window = budgetOf(p.Room / 6)
 	// The window mostly holds the buffers' events, so three other holders can be full at once.
 	p.Budget = budgetOf((p.Room - min(p.Buffers, usualBufferBytes)) / 4)
+	if limit > wholeRefillLimitBytes {
+		p.Refill = max(p.Room/2, NewPlan(wholeRefillLimitBytes, soft).Buffers)
+	}
 	return p
 }
 

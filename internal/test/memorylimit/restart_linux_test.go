@@ -15,6 +15,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/natstest"
+	"github.com/sluice-relay/sluice/internal/testrig/process"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
@@ -168,4 +170,58 @@ func (r *relay) getLarge(target string) (status int, body string) {
 		return 0, ""
 	}
 	return res.StatusCode, string(data)
+}
+
+// Once the heap's pages exceed Go's soft limit, the collector never rests. This test needs no cgroup.
+//
+// R4480
+func TestRestoredBuffersLeaveRoomForGarbage(t *testing.T) {
+	slow.Only(t)
+	const bufferBytes, softBytes = 256 << 20, 384 << 20
+	env := []string{
+		"AEP_TOKEN=" + token, "SLUICE_SURFACES=aep", "SLUICE_DATA=" + t.TempDir(), "GOMEMLIMIT=", "GOGC=",
+		"SLUICE_MEMORY_LIMIT=512MiB", "AEP_BUFFER_BYTES=256MiB", "AEP_MAX_SESSIONS=5000", "SLUICE_HISTORY=1GiB", "SLUICE_HISTORY_SYNC=off",
+	}
+	launch := func() *relay {
+		p, err := process.StartRelay(process.RelayCommand(*program, []string{"serve"}, env...))
+		fixture.NoError(t, err)
+		t.Cleanup(p.Kill)
+		return &relay{Relay: p, t: t}
+	}
+	r := launch()
+	r.postMixedSessions("old")
+	fixture.NoError(t, r.Stop())
+
+	r = launch()
+	r.await("the buffers are packed", func() bool { return r.metric("sluice_buffered_packed_bytes") > bufferBytes/3 })
+	if got := r.metric("sluice_buffered_bytes"); got < bufferBytes*0.95 {
+		t.Errorf("only %.0f bytes are restored", got)
+	}
+	_, err := r.Page("/debug/pprof/heap?gc=1")
+	fixture.NoError(t, err)
+	pages := r.metric("go_memstats_heap_inuse_bytes")
+	t.Logf("the heap's pages take %.0f MiB", pages/(1<<20))
+	if pages > softBytes*0.9 {
+		t.Error("that leaves too little of the soft limit")
+	}
+	r.postMixedSessions("new")
+	if n := r.metric("sluice_memory_shortages_total"); n != 0 {
+		t.Errorf("%v shortages", n)
+	}
+	r.checkRecovery()
+}
+
+// postMixedSessions posts over 256 MiB. Every eighth event is of a session too short to be packed.
+func (r *relay) postMixedSessions(prefix string) {
+	for batch := range 330 {
+		var events []string
+		for i := range 1000 {
+			name := fmt.Sprint(prefix, batch, "-long")
+			if i%8 == 0 {
+				name = fmt.Sprint(prefix, batch, "-short", i/200)
+			}
+			events = append(events, relaytest.Padded(name, r.seq.Add(1), "notice", 400).JSON())
+		}
+		r.await("events are accepted", func() bool { return r.post(token, relaytest.NDJSON(events...)) == 202 })
+	}
 }
