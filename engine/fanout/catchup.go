@@ -35,6 +35,7 @@ type catchUp struct {
 	toSkip    []*Member // served before the current round over members continues
 	skippedAt logOffset // how far the log was matched when that round began
 
+	windows windows
 	seeker  seeker
 	entries []*stream.Entry // scratch of replays
 }
@@ -43,6 +44,7 @@ func (cu *catchUp) init(lp *loop.Loop, log *stream.Log, buffers *session.Buffers
 	cu.lp, cu.log = lp, log
 	cu.buffers = buffers
 	cu.lookWrites = limits.LookWrites
+	cu.windows.init(limits)
 	cu.seeker.init(lp, log)
 }
 
@@ -114,10 +116,7 @@ type accountQueue struct {
 }
 
 func (q *readyQueue) push(m *Member) {
-	var account *share.Account
-	if owner, ok := m.owner.(PayingOwner); ok {
-		account = owner.Account()
-	}
+	account := m.account()
 	l := q.accounts[account]
 	if l == nil {
 		l = q.addAccount(account)

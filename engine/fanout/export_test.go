@@ -33,6 +33,20 @@ func (m *Member) CopiedBytes() (n int) {
 	return n
 }
 
+// BufferBytes returns the memory of the bytes that m's output holds.
+func (m *Member) BufferBytes() (n int) {
+	for _, b := range m.UnsentBatches() {
+		n += max(cap(b.bytes), cap(b.buf))
+	}
+	return n
+}
+
+// CountsWindows reports whether any of the budget for windows is in use.
+func (s *Set) CountsWindows() bool {
+	w := &s.catchUp.windows
+	return len(w.accounts) > 0 || w.freeBytes != s.limits.WaitingWindowsBytes
+}
+
 // Positions returns how many positions the group of m holds.
 func (m *Member) Positions() int { return len(m.group.last) }
 

@@ -44,35 +44,6 @@ type memory struct {
 
 func (mem *memory) init(limits Limits) { mem.batches.maxBytes = 2 * limits.WindowBytes }
 
-// batchPool is a free list of batches. Owned by the loop.
-type batchPool struct {
-	spare    []*Batch
-	maxBytes int // a batch whose buffer has grown beyond this is not kept
-}
-
-// get returns an empty batch, which comes back to the pool when its last reference is released.
-func (bp *batchPool) get() *Batch {
-	if b := popSpare(&bp.spare); b != nil {
-		return b
-	}
-	return &Batch{pool: bp}
-}
-
-// put returns an unreferenced batch to the pool. It does not reuse bytes that belong to an
-// entry, or records that a member's queue refers to.
-func (bp *batchPool) put(b *Batch) {
-	if b == nil || len(bp.spare) >= spareBatches || cap(b.buf) > bp.maxBytes {
-		return
-	}
-	recs := b.recs
-	if b.recsHeld {
-		recs = nil
-	}
-	clear(recs)
-	*b = Batch{buf: b.buf[:0], ends: b.ends[:0], units: b.units[:0], recs: recs[:0], pool: bp}
-	bp.spare = append(bp.spare, b)
-}
-
 // Sized is a Selector that knows its memory. Others count only with their canonical text.
 type Sized interface {
 	// Size returns its bytes, and how many keys the largest set of Candidates has.
@@ -87,6 +58,14 @@ type PayingOwner interface {
 	Owner
 	// Account returns the same account each time.
 	Account() *share.Account
+}
+
+// account returns the owner's account, or nil if it is not a PayingOwner.
+func (m *Member) account() *share.Account {
+	if owner, ok := m.owner.(PayingOwner); ok {
+		return owner.Account()
+	}
+	return nil
 }
 
 // charge is the memory, in bytes, that one member is charged to its owner's account.

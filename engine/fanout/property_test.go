@@ -64,6 +64,7 @@ type shape struct {
 	tagged  bool // several subscriptions a connection, told apart by form
 	fragile bool // selectors that panic, and events that make them
 	large   bool // some events are so large that batches refer to them
+	heavy   bool // most entries get stand-ins while they wait
 
 	delays  []int // of subscriptions, in milliseconds
 	urgents int   // one event in so many is urgent
@@ -117,6 +118,7 @@ func newShape(rng *rand.Rand) shape {
 		noisy:          rng.IntN(3) == 0,
 
 		large: rng.IntN(6) == 0,
+		heavy: rng.IntN(3) == 0,
 	}
 }
 
@@ -174,6 +176,9 @@ func play(sh shape, ops []op) (err error) {
 		_, unwritten := set.NoisyFrom()
 		if behind || unwritten {
 			return errors.New("all is written, and publishers still wait")
+		}
+		if set.CountsWindows() {
+			return errors.New("all is written, and windows still count as waiting")
 		}
 		if n := set.ExemptBytes(); n != 0 {
 			return fmt.Errorf("FANOUT-10: all is written, and %d bytes are still exempt", n)
@@ -269,7 +274,12 @@ func (r *run) append(o op) {
 	if r.fragile && o.c%40 == 7 {
 		ev.Attrs = append(ev.Attrs, "boom=1")
 	}
-	e := r.engine.Append(ev)
+	e := ev.Entry()
+	if r.heavy && o.d%4 > 0 {
+		e.SizeBytes += heavyBytes
+	}
+	r.engine.Buffers.Put(e, ev.Key())
+	r.engine.Waker.Wake()
 	r.past = append(r.past, ev)
 	r.entries = append(r.entries, e)
 	r.byName[ev.Name] = e

@@ -1,0 +1,74 @@
+package fanout
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// The limits on a member count the bytes of its unsent frames, but a record keeps its whole
+// entry alive. Under a ceiling, a frame of 300 bytes can come from an event of megabytes. So a
+// record that has to wait gets a stand-in for such an entry.
+//
+// A stand-in never learns that its entry was withdrawn. It need not, because only records that
+// were handed to a member get one, and those are sent in any case.
+
+// entryOverheadBytes is more than an entry takes beside its text.
+const entryOverheadBytes = 512
+
+// isHeavy reports whether r's entry is much larger than its frame.
+func (r *Record) isHeavy() bool {
+	return r.entry != nil && int(r.entry.SizeBytes) > int(r.size)*3/2+entryOverheadBytes
+}
+
+// standIn returns an entry that has e's place in the log and in its session, and whose every
+// form is frame. It keeps no part of e alive.
+func standIn(e *stream.Entry, frame []byte) *stream.Entry {
+	if isOversized(len(frame), cap(frame)) {
+		frame = slices.Clone(frame)
+	}
+	s := stream.NewEntry(oneForm{}, frame)
+	s.Restore(e.Pos())
+	s.Session = strings.Clone(e.Session) // it may be a part of the event's text
+	s.Sequence = e.Sequence
+	s.Sequenced = e.Sequenced
+	s.Droppable = e.Droppable
+	return s
+}
+
+// oneForm is the event of a stand-in.
+type oneForm struct{}
+
+func (oneForm) AppendKeys(dst []uint64) []uint64                       { return dst }
+func (oneForm) Resolve(stream.Form) (form, base stream.Form)           { return 0, 0 }
+func (oneForm) AppendFrame(dst []byte, _ stream.Form, _ []byte) []byte { return dst }
+
+// forQueue returns r, a record of the subscription, as a queue holds it.
+func (s *Sub) forQueue(r Record) Record {
+	if r.isHeavy() {
+		r.entry = standIn(r.entry, s.frame(&r))
+	}
+	return r
+}
+
+// queuedRecords returns the records of b as queues hold them: shared, immutable.
+func (g *Group) queuedRecords(b *Batch) []Record {
+	if b.queued == nil {
+		b.queued = make([]Record, len(b.recs))
+		for i, r := range b.recs {
+			b.queued[i] = g.subs[r.sub].forQueue(r)
+		}
+	}
+	return b.queued
+}
+
+// dropHeavyEntries is for a batch that only outputs still use. It has the frames itself, so its
+// stand-ins need none.
+func (b *Batch) dropHeavyEntries() {
+	for i := range b.recs {
+		if r := &b.recs[i]; r.isHeavy() {
+			r.entry = standIn(r.entry, nil)
+		}
+	}
+}
