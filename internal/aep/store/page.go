@@ -14,17 +14,21 @@ import (
 )
 
 // A page is the frames that one reader gets from the history at a time. Most pages end with a
-// stored batch, but a page that reaches maxPageBytes ends inside one. A stalled reader keeps
-// its page in memory, so new pages are limited to minPageBytes while all pages together take
-// more than pagesBytes.
+// stored batch, but a page that reaches its limit ends inside one. A stalled reader keeps its
+// page in memory, so a new page gets only a share of what the others have left of pagesBytes.
+//
+// Once that share is down to smallPageBytes, pages are small. Such a page fits into its reader's
+// window, and the next is not read until the socket has taken it. So a crowd of stalled readers
+// holds no pages.
 const (
-	maxPageBytes = 1 << 20
-	minPageBytes = 16 << 10
-	pagesBytes   = 64 << 20
+	maxPageBytes   = 1 << 20
+	smallPageBytes = 16 << 10
+	pagesBytes     = 64 << 20
+	pageShare      = 16
 )
 
 // While a page (the frames that a reader gets from the history at a time) has less than
-// minPageBytes, further read jobs add to it before it is sent. That goes on for at most
+// smallPageBytes, further read jobs add to it before it is sent. That goes on for at most
 // pageWait, or for emptyPageWait while the page has no events and would carry only a cursor.
 const (
 	pageWait      = 500 * time.Millisecond
@@ -45,6 +49,8 @@ type logPage struct {
 	past   *journalPast
 	began  time.Time
 	parses bool // an event must be parsed for the filter or the ceiling
+
+	windowBytes int // of the reader, when it asked for the page
 
 	scanner     aep.Scanner
 	text, named []byte // scratch
@@ -103,12 +109,23 @@ func (p *logPage) pop() fanout.Step {
 	return step
 }
 
-// recycle gives up the memory of a page that has been sent.
+// recycle gives up the page's bytes.
 func (p *logPage) recycle() {
 	if cap(p.bytes) == len(pageBuffer{}) {
 		pageBuffers.Put((*pageBuffer)(p.bytes[:cap(p.bytes)]))
 	}
 	p.bytes = nil
+}
+
+// shrink moves a page out of a pooled buffer that it does not half fill. One copy makes a quarter
+// of the garbage that growing a buffer would.
+func (p *logPage) shrink() {
+	if cap(p.bytes) == len(pageBuffer{}) && len(p.bytes) < cap(p.bytes)/2 {
+		const cursorBytes = 128 // for the frame that finish may add
+		bytes := append(make([]byte, 0, len(p.bytes)+cursorBytes), p.bytes...)
+		p.recycle()
+		p.bytes = bytes
+	}
 }
 
 // schedule asks for the page's next job, unless there is an error.
@@ -132,6 +149,7 @@ func (p *logPage) run(ctx context.Context) {
 		if goesOn {
 			p.schedule(nil)
 		} else {
+			p.dropScratch()
 			p.finish(failed)
 		}
 	}()
@@ -140,13 +158,11 @@ func (p *logPage) run(ctx context.Context) {
 		return
 	}
 	s := p.r.s
-	p.limit = maxPageBytes
-	if s.pageBytes.Load() > s.hub.Memory.Fit(pagesBytes) {
-		p.limit = minPageBytes
-	}
+	p.limit = s.pageLimit(p.windowBytes)
 	end, err := p.past.reader.Read(ctx, p)
 	p.at = p.past.reader.Cursor()
 	p.r.readMillis.Store(s.timeOf(p.at))
+	p.shrink()
 	p.count()
 	if failed = err != nil; failed {
 		s.logUnread(err)
@@ -156,7 +172,16 @@ func (p *logPage) run(ctx context.Context) {
 	if p.size() == 0 {
 		wait = emptyPageWait
 	}
-	goesOn = !end && p.size() < minPageBytes && time.Since(p.began) < wait && !p.past.isOver(p.r, p.at)
+	goesOn = !end && p.size() < min(p.limit, smallPageBytes) && time.Since(p.began) < wait && !p.past.isOver(p.r, p.at)
+}
+
+// pageLimit returns the size of a new page for a reader with such a window. Any goroutine.
+func (s *Store) pageLimit(windowBytes int) int {
+	budget := s.hub.Memory.Fit(4*pagesBytes) / 4 // the readers' windows and the cache need memory too
+	if share := (budget - s.pageBytes.Load()) / pageShare; share > smallPageBytes {
+		return int(min(share, maxPageBytes))
+	}
+	return min(smallPageBytes, windowBytes)
 }
 
 // count adds the page's memory to the total of all pages, where it stays until the loop takes
@@ -231,7 +256,7 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 	if isLarge {
 		p.addLarge(p.r.s.largeFrames.Get(f, func() []byte { return p.appendEvent(nil, rec, ev, &f) }))
 	} else {
-		if p.bytes == nil && !p.parses && p.limit == maxPageBytes {
+		if p.bytes == nil {
 			p.bytes = pageBuffers.Get().(*pageBuffer)[:0]
 		}
 		p.add(p.appendEvent(p.bytes, rec, ev, &f))
@@ -259,7 +284,7 @@ func (p *logPage) appendEvent(dst []byte, rec *history.Record, ev *aep.Event, f 
 	return entry.AppendCursorEvent(dst, f.wire, text, f.after)
 }
 
-// dropScratch lets go of a large event's copies, which would last as long as the page.
+// dropScratch lets go of an event's copies, which would last as long as the page.
 func (p *logPage) dropScratch() {
 	p.scanner = aep.Scanner{}
 	p.text, p.named = nil, nil

@@ -112,12 +112,23 @@ func (js journalStore) past(r *Reader) past {
 	return p
 }
 
+// endsWindow is a cost after which the fan-out takes no further step until its socket has
+// taken the frames so far.
+const endsWindow = 1 << 20
+
 func (p *journalPast) next(r *Reader) (step fanout.Step, exhausted bool) {
 	switch page := p.page; {
 	case page == nil:
 		return fanout.Step{Wait: true}, false
 	case len(page.frames) > 0:
-		return page.pop(), false
+		step = page.pop()
+		if len(page.frames) == 0 && page.limit <= smallPageBytes {
+			step.Cost = endsWindow
+			page.bytes = nil // not recycled, because the step has borrowed them
+			page.frames = nil
+			r.hold(0)
+		}
+		return step, false
 	default:
 		page.recycle()
 		r.at = page.at
@@ -130,7 +141,7 @@ func (p *journalPast) more(r *Reader) {
 	p.page = nil
 	r.hold(0)
 	page := &logPage{
-		r: r, past: p, at: r.at, told: r.at, began: time.Now(),
+		r: r, past: p, at: r.at, told: r.at, began: time.Now(), windowBytes: r.peer.Member().WindowBytes(),
 		parses: r.filter.Canonical() != everything || entry.FormOf(r.ceiling, entry.WireSocket) != 0,
 	}
 	if !r.checked && p.js.Head().Before(r.at) { // the cursor may come from another node

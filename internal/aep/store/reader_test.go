@@ -13,7 +13,7 @@ import (
 )
 
 // The store's limits for pages of the history.
-const storeMaxPageBytes, storeMinPageBytes, storePagesBytes = 1 << 20, 16 << 10, 64 << 20
+const storeMaxPageBytes, storePagesBytes = 1 << 20, 64 << 20
 
 // Covers R830, R831, R834, R835, R836 and R838.
 func TestCursorNamesAPlaceForAllSessions(t *testing.T) {
@@ -115,14 +115,14 @@ func TestStalledReadersShareABoundOnPages(t *testing.T) {
 			events = append(events, aeptest.Notice(seq, 8<<10))
 		}
 		r.StartPost("blue", events...).WantSoon(" 202 ")
-		const readers = 100
+		const readers = 500
 		for range readers {
 			w := r.Dial()
 			w.Room(1000)
 			w.Send("GET /stream?access_token=t-blue&cursor=start HTTP/1.0\r\nHost: x\r\n\r\n")
 		}
 		r.Settle()
-		if held := r.Surface.Counters().PageBytes; held < storePagesBytes || held > storePagesBytes+2*storeMaxPageBytes+readers*2*storeMinPageBytes {
+		if held := r.Surface.Counters().PageBytes; held < storePagesBytes/2 || held > storePagesBytes+2*storeMaxPageBytes {
 			t.Errorf("the pages have %d bytes", held)
 		}
 		late := r.CursorStream("blue", "cursor=start")
