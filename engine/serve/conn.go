@@ -59,8 +59,10 @@ func (o *connSink) Write(p []byte) (int, error) { return o.tr.Write(p) }
 
 // WantWritable implements fanout.Sink.
 func (o *connSink) WantWritable() {
-	o.tr.WantWritable()
-	(*Conn)(o).watchStall()
+	c := (*Conn)(o)
+	c.tr.WantWritable()
+	c.watchStall()
+	c.noteFull()
 }
 
 // UnackedBytes lets fanout see the progress of a slow reader.
@@ -215,6 +217,7 @@ func (c *Conn) gone() {
 	c.releaseClient()
 	c.dropParser()
 	c.dropProgress()
+	delete(c.w.receipts, c)
 }
 
 // closeAfterFlush closes the connection once all unsent output is written.

@@ -181,7 +181,8 @@ type progress struct {
 	taken     int64 // bytes written as of the last check
 	unacked   int   // bytes unacknowledged at the last check
 	at        time.Time
-	flushedAt int64 // Conn.progress when the flush timeout last started
+	flushedAt int64   // Conn.progress when the flush timeout last started
+	full      receipt // see noteFull
 
 	loans []loan // in output order
 }

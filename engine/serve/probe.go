@@ -41,8 +41,8 @@ func (p *probePlan) trim() []probe {
 }
 
 // probe returns how many bytes the kernel holds for the peer.
-func (p *Peer) probe() int64 {
-	n := int64(p.c.tr.UnackedBytes())
-	p.c.out.Confirm(p.c.takenBytes() - n)
+func (c *Conn) probe() int64 {
+	n := int64(c.tr.UnackedBytes())
+	c.out.Confirm(c.takenBytes() - n)
 	return n
 }

@@ -156,6 +156,8 @@ type Worker struct {
 	listening map[*Conn]*Peer
 	revoking  revoking
 
+	receipts map[*Conn]receipt // of the open connections that had a backlog when last surveyed
+
 	listed listings
 	ending *Peer // its end is already in disconnects
 
@@ -178,7 +180,7 @@ type Stats struct {
 	Stalled      int64 // took nothing for StallTimeout
 
 	OverLimit      int64 // connections that held too much input
-	Shed           int64 // connections that SurveyAndShed ended
+	Shed           int64 // connections that were reset to free memory
 	PerAddress     int64 // refused by the AddressLimiter
 	ProtocolErrors int64 // WebSockets that broke the protocol
 

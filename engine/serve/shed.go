@@ -3,57 +3,136 @@ package serve
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
-// ReasonMemory is why SurveyAndShed ends a connection.
+// ReasonMemory is why SurveyAndShed and SurveyAndShedStalled end a connection.
 const ReasonMemory = "memory"
 
-// shedBytes is the smallest backlog for which a connection is reset to free memory.
-// Resetting one with less would free little more than its reconnect costs.
-const shedBytes = 16 << 10
+const (
+	// shedBytes is the smallest backlog for which a connection is reset to free memory.
+	// Resetting one with less would free little more than its reconnect costs.
+	shedBytes = 16 << 10
+	// stalledAfter is how long a peer must have received nothing to count as stalled in a
+	// shortage. With much less, a slow reader would count between two of its reads. With
+	// more, a crowd that has just stalled would keep memory short for longer.
+	stalledAfter = 2 * time.Second
+)
 
-type backlogged struct {
-	conn  *Conn
+// backlog is the unread output of a connection, in the relay and in the kernel.
+type backlog struct {
+	conn   *Conn
+	bytes  int64
+	waited time.Duration // since the peer last received any
+}
+
+// receipt says that a peer or its socket has taken so many bytes, and none since that time.
+type receipt struct {
 	bytes int64
+	since time.Time
+}
+
+// SurveyBacklogs counts the connections with a backlog of output, in the relay or in the
+// kernel, and notes how much their peers have received. A backlog that is only in the kernel
+// causes no event, so it takes two surveys to see that it stands still. Call this regularly
+// while memory may soon be short. Loop only.
+func (w *Worker) SurveyBacklogs() Survey[int] {
+	return w.surveyBacklogs(func(list []backlog) int { return len(list) })
+}
+
+// SurveyAndShedStalled frees memory at no cost to those who read. It resets all connections
+// with a backlog whose peers have received nothing for two seconds. Its result is how many it
+// reset. Loop only.
+func (w *Worker) SurveyAndShedStalled() Survey[int] {
+	return w.surveyBacklogs(func(list []backlog) int {
+		return shedAll(slices.DeleteFunc(list, func(b backlog) bool { return b.waited < stalledAfter }))
+	})
 }
 
 // SurveyAndShed frees memory. It finds the connections with a backlog of output, in the
-// relay or in the kernel, and resets the half with the largest backlogs. Its result is
-// how many it reset.
+// relay or in the kernel, and resets the half whose peers have received nothing for longest.
+// Its result is how many it reset.
 //
 // Backlogs of the same events share their memory, so it is unknown how much a reset
 // frees. The caller should measure, and repeat if need be. Loop only.
 func (w *Worker) SurveyAndShed() Survey[int] {
-	var list []backlogged
-	visit := func(c *Conn) {
-		if n := c.backlogBytes(); n >= shedBytes {
-			list = append(list, backlogged{c, n})
-		}
-	}
-	return Survey[int]{w, visit, func() (ended int) {
-		slices.SortFunc(list, func(a, b backlogged) int { return cmp.Compare(b.bytes, a.bytes) })
-		for _, b := range list[:(len(list)+1)/2] {
-			if b.conn.phase != phaseGone {
-				b.conn.shed()
-				ended++
-			}
-		}
-		return ended
-	}}
+	return w.surveyBacklogs(func(list []backlog) int {
+		slices.SortStableFunc(list, compareForShedding)
+		return shedAll(list[:(len(list)+1)/2])
+	})
 }
 
-// backlogBytes asks the kernel only if that can hold enough to matter.
-func (c *Conn) backlogBytes() int64 {
-	if c.phase == phaseGone {
+// compareForShedding puts the longest wait first. Size comes second, because a healthy reader
+// in the middle of a large event has more than one that has stopped in a replay.
+//
+// It compares whole seconds and MiB, so a crowd of slow readers stays in the survey's order,
+// the newest first. The oldest then survive each round and finish. An exact order would hit
+// them at random, and hardly any would get through.
+func compareForShedding(a, b backlog) int {
+	return cmp.Or(cmp.Compare(b.waited/time.Second, a.waited/time.Second), cmp.Compare(b.bytes>>20, a.bytes>>20))
+}
+
+// surveyBacklogs passes the backlogs of shedBytes or more to result, the newest connection first.
+func (w *Worker) surveyBacklogs(result func([]backlog) int) Survey[int] {
+	var list []backlog
+	visit := func(c *Conn) {
+		unsent := c.unsentBytes()
+		if c.phase == phaseGone || unsent+int64(c.out.UnconfirmedBytes()) < shedBytes {
+			return // without a system call
+		}
+		unacked := c.probe()
+		if unsent+unacked < shedBytes {
+			delete(w.receipts, c)
+			return
+		}
+		list = append(list, backlog{c, unsent + unacked, c.noteReceipt(unacked)})
+	}
+	return Survey[int]{w, visit, func() int { return result(list) }}
+}
+
+// noteFull records since when the socket has had no room. It is called after a short write.
+func (c *Conn) noteFull() {
+	full := &c.watchProgress().full
+	if full.since.IsZero() || full.bytes != c.takenBytes() {
+		*full = receipt{c.takenBytes(), c.w.loop.Now()}
+	}
+}
+
+// noteReceipt returns for how long the peer has received nothing. It goes by acknowledged
+// bytes, which show a slow link's progress long before the socket has room again. A first
+// survey has nothing to compare them with, and goes by how long the socket has been full.
+func (c *Conn) noteReceipt(unacked int64) time.Duration {
+	w := c.w
+	if unacked == 0 { // the peer waits for the relay
+		delete(w.receipts, c)
 		return 0
 	}
-	unsent := c.unsentBytes()
-	if unsent+int64(c.out.UnconfirmedBytes()) < shedBytes {
-		return unsent
+	now := w.loop.Now()
+	next := receipt{c.takenBytes() - unacked, now}
+	last, known := w.receipts[c]
+	isFull := c.sending != nil && !c.sending.full.since.IsZero() && c.out.UnsentBytes() > 0
+	switch {
+	case known && last.bytes == next.bytes:
+		next = last
+	case !known && isFull:
+		next.since = c.sending.full.since
 	}
-	unacked := int64(c.tr.UnackedBytes())
-	c.out.Confirm(c.takenBytes() - unacked)
-	return unsent + unacked
+	if w.receipts == nil {
+		w.receipts = map[*Conn]receipt{}
+	}
+	w.receipts[c] = next
+	return now.Sub(next.since)
+}
+
+// shedAll resets the connections that are still open, and returns their number.
+func shedAll(list []backlog) (ended int) {
+	for _, b := range list {
+		if b.conn.phase != phaseGone {
+			b.conn.shed()
+			ended++
+		}
+	}
+	return ended
 }
 
 // shed resets the connection. After an orderly close, the kernel would keep its buffer.

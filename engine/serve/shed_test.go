@@ -1,20 +1,106 @@
 package serve
 
-import "testing"
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// backlogged opens a stream with so many bytes in the kernel, and so many more that do not fit.
+func (r *rig) backlogged(inKernel, unsent int) *sock {
+	s := r.feed("a", 0)
+	s.room = inKernel
+	s.unacked = inKernel
+	s.conn().peer.Send(make([]byte, inKernel+unsent))
+	return s
+}
+
+// expectShed runs a survey, which must reset exactly the sockets in want.
+func (r *rig) expectShed(survey Survey[int], want ...*sock) {
+	r.t.Helper()
+	if ended := survey.atOnce(); ended != len(want) {
+		r.t.Errorf("%d were reset, want %d", ended, len(want))
+	}
+	for i, s := range r.socks {
+		if !s.ended && s.aborted != slices.Contains(want, s) {
+			r.t.Errorf("socket %d: reset is %v", i, s.aborted)
+		}
+	}
+	r.run()
+}
 
 // Covers R2796.
-func TestShedsTheHalfWithTheLargestBacklogs(t *testing.T) {
+func TestShedsThoseWhoHaveWaitedLongestFirst(t *testing.T) {
 	r := newRig(t, feedServer{})
-	backlogs := []int{shedBytes - 1, 3 * shedBytes, shedBytes, 0, 2 * shedBytes}
+	healthy := r.backlogged(shedBytes, 4<<20)
+	first := r.backlogged(shedBytes, 1)
+	r.pass(time.Second)
+	second := r.backlogged(shedBytes, 1)
+	r.pass(time.Second)
+	third := r.backlogged(shedBytes, 1<<20)
+	r.pass(time.Second)
+	healthy.take(shedBytes)
+	first.conn().peer.Urgent(make([]byte, shedBytes)) // more output is no progress
+	r.expectShed(r.worker.SurveyAndShed(), first, second)
+	r.expectShed(r.worker.SurveyAndShed(), third)
+	r.expectShed(r.worker.SurveyAndShed(), healthy)
+	if n := len(r.worker.receipts); n != 0 {
+		t.Errorf("%d receipts outlive their connections", n)
+	}
+}
+
+// Covers R2796.
+func TestOnlyThoseWhoReceiveNothingAreStalled(t *testing.T) {
+	r := newRig(t, feedServer{})
+	full := r.backlogged(shedBytes, 1)
+	onlyInKernel := r.backlogged(shedBytes, 0)
+	stillFilling := r.backlogged(shedBytes, 0)
+	slow := r.backlogged(shedBytes, 1<<20)
+	slowInKernel := r.backlogged(2*shedBytes, 0)
+	waitsForRelay := r.backlogged(shedBytes, 1<<20)
+	waitsForRelay.unacked = 0
+	r.backlogged(shedBytes-1, 0)
+	if n := r.worker.SurveyBacklogs().atOnce(); n != 6 {
+		t.Errorf("%d backlogs, want 6", n)
+	}
+	for range 4 {
+		r.expectShed(r.worker.SurveyAndShedStalled())
+		r.pass(stalledAfter / 4)
+		slow.unacked--
+		slowInKernel.unacked--
+		stillFilling.room = 100
+		stillFilling.unacked += 100
+		stillFilling.conn().peer.Send(make([]byte, 100))
+	}
+	r.expectShed(r.worker.SurveyAndShedStalled(), full, onlyInKernel, stillFilling)
+}
+
+// Covers R2796.
+func TestTheOldestOfASlowCrowdSurviveEachRound(t *testing.T) {
+	r := newRig(t, feedServer{})
+	old := r.backlogged(shedBytes, 256<<10)
+	for range 5 {
+		old.take(1000)
+		r.worker.SurveyBacklogs().atOnce()
+		r.pass(time.Second / 2)
+		returned := r.backlogged(shedBytes, 32<<10)
+		r.expectShed(r.worker.SurveyAndShed(), returned)
+	}
+}
+
+// Covers R2796.
+func TestShedsTheLargestBacklogsAmongEqualWaits(t *testing.T) {
+	r := newRig(t, feedServer{})
+	backlogs := []int{shedBytes - 1, 2 << 20, shedBytes, 0, 1 << 20}
 	var conns []*Conn
 	for _, n := range backlogs {
 		s := r.feed("a", 0)
 		c := s.conn()
-		c.out.Send(make([]byte, 4*shedBytes))
+		c.out.Send(make([]byte, 2<<20))
 		s.unacked = n
 		conns = append(conns, c)
 	}
-	for round, want := range []struct{ ended, from int }{{2, 2 * shedBytes}, {1, shedBytes}, {0, shedBytes}} {
+	for round, want := range []struct{ ended, from int }{{2, 1 << 20}, {1, shedBytes}, {0, shedBytes}} {
 		if ended := r.worker.SurveyAndShed().atOnce(); ended != want.ended {
 			t.Errorf("round %d ended %d, want %d", round, ended, want.ended)
 		}

@@ -73,7 +73,7 @@ func (w *Worker) SurveySlowest(top, probes int, fleet string) Survey[[]Listed] {
 		case p.behind():
 			rank.offer(p, 0)
 		case len(rank.list) < top && p.subscribed():
-			rank.offer(p, p.probe())
+			rank.offer(p, p.c.probe())
 		default:
 			plan.offer(p, c.out.UnconfirmedBytes())
 		}
@@ -87,14 +87,14 @@ func (w *Worker) listSlowest(rank *ranking, plan *probePlan, fleet string) []Lis
 	for p := range w.listed.inKernel {
 		if p.inFleet(fleet) {
 			delete(w.listed.inKernel, p)
-			rank.offer(p, p.probe())
+			rank.offer(p, p.c.probe())
 		}
 	}
 	for _, next := range plan.trim() {
 		if next.peer.gone {
 			continue
 		}
-		if n := next.peer.probe(); n > 0 {
+		if n := next.peer.c.probe(); n > 0 {
 			rank.offer(next.peer, n)
 		}
 	}

@@ -192,7 +192,7 @@ func (d *doctor) checkMemory(context.Context) finding {
 	seen := fmt.Sprintf("the relay needs %s, %.0f%% of its limit of %s", units.RoundSize(int64(needed)), 100*needed/limit, units.FormatSize(int64(limit)))
 	switch {
 	case d.metrics["sluice_memory_short"] == 1:
-		return warn(seen+", and refuses new connections", adviceMemory)
+		return warn(seen+", and may disconnect readers and refuse new connections", adviceMemory)
 	case needed >= nearMemoryLimit*limit:
 		return warn(seen, adviceMemory)
 	}

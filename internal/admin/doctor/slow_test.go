@@ -275,7 +275,7 @@ func TestMemoryVerdicts(t *testing.T) {
 	f("sluice_memory_limit_bytes 0", OK, "no limit")
 	f("sluice_memory_used_bytes 900\nsluice_memory_needed_bytes 500", OK, "50%") // garbage does not count
 	f("sluice_memory_needed_bytes 720", Warn, "72%")
-	f("sluice_memory_needed_bytes 650\nsluice_memory_short 1", Warn, "refuses new connections")
+	f("sluice_memory_needed_bytes 650\nsluice_memory_short 1", Warn, "refuse new connections")
 }
 
 // Covers R2827 and R2828. No relay fits the lowest limit while it takes events, and a
@@ -283,7 +283,7 @@ func TestMemoryVerdicts(t *testing.T) {
 func TestAShortageOfMemoryIsNamed(t *testing.T) {
 	p := startPatient(t, "SLUICE_MEMORY_LIMIT=16MiB")
 	p.publishNonstop(testToken, 100, 20_000)
-	p.await("memory", Warn, "of its limit of 16MiB, and refuses new connections", "raise the memory limit")
+	p.await("memory", Warn, "of its limit of 16MiB, and may disconnect readers and refuse new connections", "raise the memory limit")
 	p.await("health", Fail, "memory is short", "raise the memory limit") // R3042
 }
 

@@ -80,16 +80,16 @@ func gather[T any](ctx context.Context, loops []*Loop, question inquiry[T]) (lis
 	return list, err
 }
 
-// Shed disconnects the readers that are furthest behind on each loop, and returns how many
-// it knows of when ctx ends. A loop that has begun by then finishes.
-func (m *Monitor) Shed(ctx context.Context) (ended int, err error) {
+// Count runs a survey on each loop, and returns the sum of the results that it knows of when
+// ctx ends. A loop that has begun by then finishes.
+func (m *Monitor) Count(ctx context.Context, survey func(*serve.Worker) serve.Survey[int]) (sum int, err error) {
 	counts, err := gather(ctx, m.loops, func(ctx context.Context, w *serve.Worker, answer func(int)) {
-		w.SurveyAndShed().Run(context.WithoutCancel(ctx), answer)
+		survey(w).Run(context.WithoutCancel(ctx), answer)
 	})
 	for _, n := range counts {
-		ended += n
+		sum += n
 	}
-	return ended, err
+	return sum, err
 }
 
 // loopWait is how long a table or a moment waits for a loop that is stuck.
