@@ -161,10 +161,13 @@ func (f *feed) redeliver(s *sub, e *entry) {
 		Mode: aepws.Effective(e.mode, s.group.key.requested), Sequence: e.number, ID: e.id,
 		SubscriptionID: id, Attempt: attempt,
 	}
-	if e.isLarge() {
+	switch {
+	case e.isLarge():
 		e.largeFrame(&d).send(s.peer, nil)
-	} else {
-		s.peer.Send(aepws.AppendDeliveryFrame(make([]byte, 0, len(e.text)+len(e.id)+len(id)+frameBytes), e.text, &d))
+	case e.isMedium():
+		s.peer.Send(f.mediumFrame(e, &d))
+	default:
+		s.peer.Send(e.newFrame(&d))
 	}
 	f.h.counts.redelivered.Add(1)
 	f.h.counts.delivered.Add(1)

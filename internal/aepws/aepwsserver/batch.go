@@ -11,8 +11,8 @@ const (
 	// that a pass builds for a group.
 	batchFrames = 64
 	batchBytes  = 128 << 10
-	// chunkBytes is the size of the buffers that hold frames. It is small because
-	// a partly written frame keeps its whole chunk alive.
+	// chunkBytes is the size of the buffers that hold small events' frames. It is
+	// small because a partly written frame keeps its whole chunk alive.
 	chunkBytes = 4 << 10
 	// frameBytes estimates a frame's size without its text and two ids.
 	frameBytes = 160
@@ -26,6 +26,10 @@ type batch struct {
 	marks    []mark
 	reliable int // frames that have to be acknowledged
 
+	// The arguments of build.
+	id      string
+	dropped int64
+
 	alone, linked encoding  // for deflate.Alone and deflate.Batches; built on first use
 	receivers     receivers // the members that share the batch; zero outside a pass
 }
@@ -33,7 +37,7 @@ type batch struct {
 // encoding holds a batch's frames in one wire format.
 type encoding struct {
 	frames [][]byte    // one per mark, except that of a large event
-	joined []byte      // all of frames; may alias the only chunk
+	joined []byte      // all of frames; may alias the only frame or chunk
 	large  *largeFrame // follows frames; nil unless the last event is large
 
 	largeSends  int    // how many have got large
@@ -117,23 +121,31 @@ func (b *batch) add(e *entry, requested aepws.Mode, ord, reliable int32) {
 
 // build encodes the frames for a subscription id. The first frame reports
 // dropped (B60).
-func (b *batch) build(id string, dropped int64) {
+func (b *batch) build(f *feed, id string, dropped int64) {
+	b.id = id
+	b.dropped = dropped
+	shares := false
 	for i := range b.marks {
 		m := &b.marks[i]
-		d := aepws.Delivery{Mode: m.mode, Sequence: m.e.number, ID: m.e.id, SubscriptionID: id, Dropped: dropped}
-		dropped = 0
+		d := b.delivery(i)
 		if m.e.isLarge() {
 			b.large = m.e.largeFrame(&d)
 			break
+		}
+		if m.e.isMedium() {
+			b.frames = append(b.frames, f.mediumFrame(m.e, &d))
+			shares = true
+			continue
 		}
 		c := b.room(len(m.e.text) + len(m.e.id) + len(id) + frameBytes)
 		start := len(*c)
 		*c = aepws.AppendDeliveryFrame(*c, m.e.text, &d)
 		b.frames = append(b.frames, (*c)[start:len(*c):len(*c)])
 	}
-	switch b.used {
-	case 0:
-	case 1:
+	switch {
+	case len(b.frames) == 1:
+		b.joined = b.frames[0]
+	case b.used == 1 && !shares:
 		b.joined = b.chunks[0]
 	default:
 		b.memory = b.memory[:0]
@@ -142,6 +154,16 @@ func (b *batch) build(id string, dropped int64) {
 		}
 		b.joined = b.memory
 	}
+}
+
+// delivery returns what frame i adds to its event.
+func (b *batch) delivery(i int) aepws.Delivery {
+	m := &b.marks[i]
+	d := aepws.Delivery{Mode: m.mode, Sequence: m.e.number, ID: m.e.id, SubscriptionID: b.id}
+	if i == 0 {
+		d.Dropped = b.dropped
+	}
+	return d
 }
 
 // endWithin returns the largest end for which frames[first:end] needs at most room

@@ -150,7 +150,7 @@ func (f *feed) collect(s *sub, end, over int64, src source) {
 		}
 	}
 	f.h.counts.tested.Add(tested)
-	b.build(g.key.id, s.dropped)
+	b.build(f, g.key.id, s.dropped)
 }
 
 // candidates appends to dst the numbers in [from, end) of the events that g may select.

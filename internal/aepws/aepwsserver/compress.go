@@ -26,7 +26,7 @@ func (b *batch) encodingFor(f *feed, mode deflate.Mode, count int) *encoding {
 	if mostlyUnused || tooLarge || max(int(members), 1) < f.w.Compress().MinMembers() {
 		return &b.encoding
 	}
-	e.compress(f.w.Compressor(), mode, b.frames)
+	b.compress(f, e, mode, members)
 	if b.large != nil {
 		e.large = f.compressLarge(b.marks[len(b.frames)].e, b.large)
 	}
@@ -34,21 +34,30 @@ func (b *batch) encodingFor(f *feed, mode deflate.Mode, count int) *encoding {
 	return e
 }
 
-// compress fills an empty encoding from uncompressed frames.
-func (b *encoding) compress(c *deflate.Compressor, mode deflate.Mode, frames [][]byte) {
+// compress fills an empty encoding, which so many members will share.
+func (b *batch) compress(f *feed, e *encoding, mode deflate.Mode, members int32) {
+	c := f.w.Compressor()
 	c.Reset()
-	b.memory = b.memory[:0]
-	for _, frame := range frames {
-		start := len(b.memory)
-		if mode == deflate.Alone {
-			b.memory = c.AppendFrame(b.memory, frame)
-		} else {
-			b.memory, _ = c.AppendNext(b.memory, frame)
+	e.memory = e.memory[:0]
+	for i, frame := range b.frames {
+		// Several members share the batch's own frames, which may refer to each other and so be shorter.
+		if event := b.marks[i].e; event.isMedium() && members <= 1 {
+			d := b.delivery(i)
+			shared := f.compressMedium(event, &d, frame)
+			e.memory = append(e.memory, shared...)
+			e.frames = append(e.frames, shared)
+			continue
 		}
-		chunk := b.room(len(b.memory) - start)
+		start := len(e.memory)
+		if mode == deflate.Alone {
+			e.memory = c.AppendFrame(e.memory, frame)
+		} else {
+			e.memory, _ = c.AppendNext(e.memory, frame)
+		}
+		chunk := e.room(len(e.memory) - start)
 		at := len(*chunk)
-		*chunk = append(*chunk, b.memory[start:]...)
-		b.frames = append(b.frames, (*chunk)[at:])
+		*chunk = append(*chunk, e.memory[start:]...)
+		e.frames = append(e.frames, (*chunk)[at:])
 	}
-	b.joined = b.memory
+	e.joined = e.memory
 }

@@ -35,7 +35,8 @@
 // Texts that were read from the log or compressed are found again while any
 // socket uses them, so they need no budget, and nobody waits for them. A reader
 // looks one up only for an event that it has read itself, and the checks of
-// scope and erasure still apply to that event.
+// scope and erasure still apply to that event. In the same way, equal deliveries of a
+// medium event share their whole frame (medium.go).
 //
 // A socket's grant gives it a scope: the fleets that it uses. The log stores each
 // event's fleet beside its text, and the scope is part of a group's key, so fleets

@@ -2,6 +2,7 @@ package aepwsserver
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/simloop"
@@ -147,5 +148,28 @@ func TestFeedPassAllocations(t *testing.T) {
 	b := testing.AllocsPerRun(50, func() { many.deliver(64) })
 	if b > a+3 {
 		t.Errorf("a pass over 10 subscriptions makes %v allocations, over 2,000 %v", a, b)
+	}
+}
+
+// BenchmarkFeedReplayOfMediumEvents replays to one connection, which finds no frame to share.
+func BenchmarkFeedReplayOfMediumEvents(b *testing.B) {
+	for _, size := range []int{9000, 17_000, 60_000} {
+		b.Run(fmt.Sprint("bytes=", size), func(b *testing.B) {
+			b.ReportAllocs()
+			const events = 500
+			x := newFeedBench(b, 0, nil)
+			x.event = x.stored(eventOf{id: "medium", size: size})
+			x.deliver(events)
+			for b.Loop() {
+				n := x.open()
+				n.Forget = true
+				n.subscribe(fromNothing)
+				n.Reset()
+				x.run()
+				x.lines = x.lines[:0]
+				runtime.GC()
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/events, "ns/event")
+		})
 	}
 }

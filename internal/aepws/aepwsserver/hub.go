@@ -46,9 +46,10 @@ type hub struct {
 	feeds []*feed
 	began time.Time // zero of the windows' clock
 
-	erasures   erasures
-	largeTexts stream.LargeFrames[textKey] // read from the log, or compressed
-	counts     hubCounts
+	erasures     erasures
+	largeTexts   stream.LargeFrames[textKey] // read from the log, or compressed
+	mediumFrames stream.LargeFrames[frameKey]
+	counts       hubCounts
 }
 
 // hubCounts has the counters that Deliveries describes.

@@ -170,7 +170,7 @@ func (f *feed) buildPass(g *group) {
 			reliable++
 		}
 	}
-	b.build(g.key.id, 0)
+	b.build(f, g.key.id, 0)
 	b.receivers = g.receivers
 	f.pass.built, g.served = true, 0
 	if len(b.marks) > 0 {
