@@ -20,13 +20,14 @@ const (
 	caseMove       = "move"       // one of two nodes shuts down, and its readers go to the other
 	caseFlood      = "flood"      // the readers of a flood stop reading for a while
 	caseLarge      = "large"      // the readers come back, and have missed large events
+	caseCrowd      = "crowd"      // the readers come back over slow links, and have missed many events
 )
 
 var (
 	// returnCases share a server, and run in this order. A move leaves a node down.
 	returnCases = []string{caseAway, caseStragglers, caseRestart, caseMove}
 	// backlogCases each get a new server, so that its peak of memory is their own.
-	backlogCases = []string{caseFlood, caseLarge}
+	backlogCases = []string{caseFlood, caseLarge, caseCrowd}
 )
 
 // The servers that a Return treats differently from the others.
@@ -69,7 +70,7 @@ type Return struct {
 	Limit    time.Duration // how long after the spread all must be current
 	Lag      time.Duration // how far behind a reader may be and still count as current
 
-	Flood, Large Backlog
+	Flood, Large, Crowd Backlog
 
 	backlog *Backlog // of the case that is played, or nil
 }
@@ -77,11 +78,12 @@ type Return struct {
 // The sizes of a full run and of a smoke test.
 var (
 	StandardReturn = Return{
-		Servers: []string{"sluice", "nats", "centrifugo", "centrifugo-redis"}, Cases: []string{caseAway, caseRestart, caseFlood, caseLarge},
+		Servers: []string{"sluice", "nats", "centrifugo", "centrifugo-redis"}, Cases: []string{caseAway, caseRestart, caseFlood, caseLarge, caseCrowd},
 		Rounds: 3, Readers: StandardConsumers, Rate: 1000, Lag: time.Second,
 		Steady: 3 * time.Second, Away: 10 * time.Second, Spread: 4 * time.Second, Straggle: 30 * time.Second, Limit: 40 * time.Second,
 		Flood: Backlog{Readers: 200, DataBytes: 2000, Rate: 1500, Length: 15 * time.Second, Pause: 2 * time.Second, Lag: 500 * time.Millisecond, Limit: 30 * time.Second},
 		Large: Backlog{Readers: 500, DataBytes: 900_000, Rate: 3, Length: time.Second, Limit: 30 * time.Second},
+		Crowd: Backlog{Readers: 1000, DataBytes: 2000, Rate: 500, Length: time.Second, LinkBytes: 125_000, Limit: time.Minute},
 	}
 	QuickReturn = Return{
 		Servers: StandardReturn.Servers, Cases: StandardReturn.Cases,
@@ -89,6 +91,7 @@ var (
 		Steady: 300 * time.Millisecond, Away: 1500 * time.Millisecond, Spread: 200 * time.Millisecond, Straggle: time.Second, Limit: 40 * time.Second,
 		Flood: Backlog{Readers: 20, DataBytes: 2000, Rate: 400, Length: time.Second, Pause: 300 * time.Millisecond, Lag: time.Minute, Limit: 40 * time.Second},
 		Large: Backlog{Readers: 20, DataBytes: 900_000, Rate: 3, Length: time.Second, Limit: 40 * time.Second},
+		Crowd: Backlog{Readers: 20, DataBytes: 2000, Rate: 500, Length: time.Second, LinkBytes: 1_250_000, Limit: 40 * time.Second},
 	}
 )
 
@@ -102,16 +105,24 @@ func (o Return) Benchmark(common *runner.Options) (runner.Benchmark, error) {
 		return runner.Benchmark{}, err
 	}
 	var loads []runner.Load
-	var err error
+	readers := 0 // of the cases that may exceed the system's limits
 	if o.hasReturnCase() {
 		loads = append(loads, o.load("return"))
-		_, err = readLimits().fit(o.Readers, 1)
+		readers = o.Readers
 	}
 	if slices.Contains(o.Cases, caseFlood) {
 		loads = append(loads, o.withBacklog(o.Flood).load(caseFlood))
 	}
 	if slices.Contains(o.Cases, caseLarge) {
 		loads = append(loads, o.withBacklog(o.Large).load(caseLarge))
+	}
+	if slices.Contains(o.Cases, caseCrowd) {
+		loads = append(loads, o.withBacklog(o.Crowd).load(caseCrowd))
+		readers = max(readers, o.Crowd.Readers)
+	}
+	var err error
+	if readers > 0 {
+		_, err = readLimits().fit(readers, 1)
 	}
 	common.ProfileLength = returnProfileLength
 	if !slices.Contains(o.Servers, "sluice") && !slices.Contains(o.Servers, clusterName) {
@@ -163,7 +174,7 @@ func (o Return) layout(env []string) results.Layout {
 	return results.Layout{Name: "return", Title: "Readers that come back at once", Method: method, Tables: []results.Table{
 		{Title: "Time", Loads: loads, Measures: []results.Measure{currentAfter, slowestQuestion, slowestNewcomer, medianAway, failedAttempts}},
 		{Title: "Cost and faults", Loads: loads, Measures: []results.Measure{returnCPU, returnCPURatio, readersCPU, missingEvents, repeatedEvents}},
-		o.floodTable(), o.largeTable(),
+		o.floodTable(), o.largeTable(), o.crowdTable(),
 	}}
 }
 
@@ -187,6 +198,8 @@ func (o Return) validate() error {
 		return fmt.Errorf("%w: the case %s needs the server %s", runner.ErrOptions, caseMove, clusterName)
 	case o.Readers < MinConsumers:
 		return fmt.Errorf("%w: there must be at least %d readers", runner.ErrOptions, MinConsumers)
+	case o.Crowd.Readers < 1:
+		return fmt.Errorf("%w: the crowd must have at least one reader", runner.ErrOptions)
 	case !(o.Rate >= 100 && o.Rate <= 100_000):
 		return fmt.Errorf("%w: the rate must be 100 to 100000", runner.ErrOptions)
 	case !(o.Flood.Rate >= 100 && o.Flood.Rate <= 100_000):

@@ -14,14 +14,15 @@ import (
 	"github.com/sluice-relay/sluice/bench/server"
 )
 
-// largeMemoryLimit is a small container's. It is a hundred times the standard
-// large events, and a fifth of a copy for each reader.
-const largeMemoryLimit = "SLUICE_MEMORY_LIMIT=256MiB"
+// smallMemoryLimit is a small container's. It has room for a hundred times what the
+// standard readers miss, but not for a copy for each of them.
+const smallMemoryLimit = "SLUICE_MEMORY_LIMIT=256MiB"
 
 // The measures that only a Backlog has.
 var (
 	peakMemory          = results.Measure{Name: "peak memory", Unit: results.Bytes}
 	disconnectedReaders = results.Measure{Name: "disconnected", Unit: results.Count}
+	allDisconnects      = results.Measure{Name: "disconnects in all", Unit: results.Count}
 )
 
 // Backlog sizes a case in which all readers follow one session, and fall
@@ -32,6 +33,7 @@ type Backlog struct {
 	Rate      float64       // events a second
 	Length    time.Duration // for how long events are published, at most
 	Pause     time.Duration // for how long the readers of a flood do not read
+	LinkBytes int           // what a reader that comes back can read in a second; 0 is no limit
 	Lag       time.Duration // as in Return
 	Limit     time.Duration // as in Return
 }
@@ -59,17 +61,18 @@ func (o Return) withBacklog(b Backlog) *Return {
 	return &o
 }
 
-// adaptToCase gives a server the settings that only one case has.
+// adaptToCase gives a server the settings that only some cases have.
 func adaptToCase(spec *server.Spec, c string) {
+	comesBack := c == caseLarge || c == caseCrowd
 	switch {
 	case c == caseFlood:
 		spec.TLS = false // decrypting would make the client slower than the servers
 		if spec.Name == "nats" {
 			spec.Program = server.NATS("nats-flood.conf")
 		}
-	case c == caseLarge && spec.Program.IsOurs():
-		spec.Env = []string{largeMemoryLimit}
-	case c == caseLarge && spec.Name == "centrifugo-redis":
+	case comesBack && spec.Program.IsOurs():
+		spec.Env = []string{smallMemoryLimit}
+	case comesBack && spec.Name == "centrifugo-redis":
 		// Each reader fetches the events from Redis, which takes longer than the default allows.
 		spec.Env = []string{"CENTRIFUGO_ENGINE_REDIS_IO_TIMEOUT=30s"}
 	}
@@ -89,16 +92,24 @@ func (o Return) largeTable() results.Table {
 	return backlogTable(caseLarge, "Readers that come back over large events", fmt.Sprintf(
 		"%d readers with TLS follow one session, and miss %d events with %d kB of data each. All then come back at once.\n"+
 			"The relay has `%s`, and the peers have no limit.",
-		b.Readers, b.events(), b.DataBytes/1000, largeMemoryLimit))
+		b.Readers, b.events(), b.DataBytes/1000, smallMemoryLimit))
+}
+
+func (o Return) crowdTable() results.Table {
+	b := o.Crowd
+	return backlogTable(caseCrowd, "A crowd that comes back over slow links", fmt.Sprintf(
+		"%d readers with TLS follow one session, and miss %d events with %d bytes of data each. All then come back at once, and each reads %d kB a second.\n"+
+			"The relay has `%s`, and the peers have no limit.",
+		b.Readers, b.events(), b.DataBytes, b.LinkBytes/1000, smallMemoryLimit))
 }
 
 func backlogTable(c, title, note string) results.Table {
 	return results.Table{Title: title, Note: note, Loads: []string{c}, Measures: []results.Measure{
-		currentAfter, peakMemory, disconnectedReaders, failedAttempts, returnCPU, readersCPU, missingEvents,
+		currentAfter, peakMemory, disconnectedReaders, allDisconnects, failedAttempts, returnCPU, readersCPU, missingEvents,
 	}}
 }
 
-// catchUp plays the case flood or large, and records its figures. It records
+// catchUp plays one of backlogCases, and records its figures. It records
 // the memory and the disconnects even if the readers never become current.
 func (t *returnTrial) catchUp(ctx context.Context, c string) error {
 	l := t.load
@@ -112,9 +123,9 @@ func (t *returnTrial) catchUp(ctx context.Context, c string) error {
 		l.began = time.Now()
 		l.running.Go(func() { l.publish(publishing, source) })
 	}
-	fallBehind := t.pauseInFlood
-	if c == caseLarge {
-		fallBehind = t.missLargeEvents
+	fallBehind := t.missEvents
+	if c == caseFlood {
+		fallBehind = t.pauseInFlood
 	}
 	since, err := fallBehind(ctx, publish)
 	if err != nil {
@@ -140,6 +151,7 @@ func (t *returnTrial) catchUp(ctx context.Context, c string) error {
 	t.Record(c, slices.Concat(values, counts, []results.Value{
 		peakMemory.Of(float64(peak)),
 		disconnectedReaders.Of(float64(len(timesAway(l.readers, since)))),
+		allDisconnects.Of(float64(l.disconnects.Load())),
 		failedAttempts.Of(float64(l.retries.Load())),
 	})...)
 	if late != nil && t.Spec.Name == baseName {
@@ -173,9 +185,9 @@ func (t *returnTrial) pauseInFlood(ctx context.Context, publish func()) (time.Ti
 	return l.began, ctx.Err()
 }
 
-// missLargeEvents publishes while the readers are away. It returns when they
+// missEvents publishes while the readers are away. It returns when they
 // begin to come back, with the time from which a disconnect counts.
-func (t *returnTrial) missLargeEvents(ctx context.Context, publish func()) (time.Time, error) {
+func (t *returnTrial) missEvents(ctx context.Context, publish func()) (time.Time, error) {
 	l := t.load
 	visit, leave := context.WithCancel(ctx)
 	t.startReaders(visit) // each needs a position to resume from
@@ -191,6 +203,6 @@ func (t *returnTrial) missLargeEvents(ctx context.Context, publish func()) (time
 		return time.Time{}, err
 	}
 	back := time.Now()
-	t.startReaders(ctx)
+	t.startReaders(withLink(ctx, t.options.backlog.LinkBytes))
 	return back, nil
 }

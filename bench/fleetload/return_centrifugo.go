@@ -6,7 +6,9 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
+	"io"
 	"iter"
 	"net/http"
 
@@ -36,6 +38,9 @@ const (
 	publicationData    = 4
 	publicationOffset  = 6
 )
+
+// centrifugoQueueBytes is the server's queue for a client, which bounds a message.
+const centrifugoQueueBytes = 16 << 20
 
 // centrifugoRecovery is Centrifugo with readers that recover from their offsets. A token
 // subscribes its reader, so connecting and recovering take one command.
@@ -80,7 +85,7 @@ func (c *centrifugoRecovery) follow(ctx context.Context, at *server.Server, r *r
 		return err
 	}
 	defer func() { _ = conn.CloseNow() }()
-	conn.SetReadLimit(16 << 20) // the server's queue for a client
+	conn.SetReadLimit(centrifugoQueueBytes)
 	if err := conn.Write(ctx, websocket.MessageBinary, c.connect(r)); err != nil {
 		return err
 	}
@@ -90,8 +95,7 @@ func (c *centrifugoRecovery) follow(ctx context.Context, at *server.Server, r *r
 		if err != nil {
 			return err
 		}
-		buffer.Reset()
-		if _, err := buffer.ReadFrom(next); err != nil {
+		if err := readReplies(&buffer, next); err != nil {
 			return err
 		}
 		for message := buffer.Bytes(); len(message) > 0; {
@@ -105,6 +109,22 @@ func (c *centrifugoRecovery) follow(ctx context.Context, at *server.Server, r *r
 			message = message[size:]
 		}
 	}
+}
+
+// readReplies replaces the buffer's contents with a message. A connection's first reply has
+// the whole backlog, so a new buffer gets that size at once. To grow by doubling would cost
+// a crowd gigabytes, and CPU time that the server needs.
+func readReplies(buffer *bytes.Buffer, message io.Reader) error {
+	buffer.Reset()
+	if buffer.Cap() == 0 {
+		if _, err := io.CopyN(buffer, message, binary.MaxVarintLen32); err != nil {
+			return err
+		}
+		size, _ := protowire.ConsumeVarint(buffer.Bytes())
+		buffer.Grow(int(min(size, centrifugoQueueBytes)) + bytes.MinRead)
+	}
+	_, err := buffer.ReadFrom(message)
+	return err
 }
 
 // connect returns a reader's only command.

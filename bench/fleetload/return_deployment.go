@@ -101,19 +101,16 @@ func withHandshakeLimit(ctx context.Context) context.Context {
 	return context.WithValue(ctx, handshakesKey{}, make(chan struct{}, handshakesPerCore*runtime.GOMAXPROCS(0)))
 }
 
-// dialNode makes a full handshake if the node has TLS. The end of ctx resets the
-// connection, as a load balancer would, which also leaves no port in TIME_WAIT.
+// dialNode is dialLink with a full handshake, if the node has TLS.
 func dialNode(ctx context.Context, at *server.Server) (net.Conn, error) {
 	if running, ok := ctx.Value(handshakesKey{}).(chan struct{}); ok {
 		running <- struct{}{}
 		defer func() { <-running }()
 	}
-	socket, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", at.Addr)
+	socket, err := dialLink(ctx, at.Addr)
 	if err != nil {
 		return nil, err
 	}
-	_ = socket.(*net.TCPConn).SetLinger(0)
-	context.AfterFunc(ctx, func() { _ = socket.Close() })
 	config := at.TLS()
 	if config == nil {
 		return bufferedConn{socket, bufio.NewReaderSize(socket, plainReadBytes)}, nil

@@ -53,11 +53,12 @@ type returnLoad struct {
 	began time.Time // when event 0 is due; set before publishing starts
 
 	// Atomic.
-	absence   atomic.Pointer[absence]
-	published atomic.Int64          // events that the server has acknowledged
-	retries   atomic.Int64          // readers' attempts that ended without a subscription
-	lastError atomic.Pointer[error] // of such an attempt, or of the publisher
-	running   sync.WaitGroup
+	absence     atomic.Pointer[absence]
+	published   atomic.Int64          // events that the server has acknowledged
+	disconnects atomic.Int64          // readers' subscriptions that the server has ended
+	retries     atomic.Int64          // readers' attempts that ended without a subscription
+	lastError   atomic.Pointer[error] // of such an attempt, or of the publisher
+	running     sync.WaitGroup
 }
 
 // shape returns the agents and teams that publish.
@@ -163,6 +164,9 @@ func (l *returnLoad) read(ctx context.Context, i int) {
 		for a.connections.Err() == nil && !l.attempt(a.connections, node, l.readers[i]) {
 			l.retries.Add(1)
 			pause(ctx, readerRetry/2+rand.N(readerRetry))
+		}
+		if a.connections.Err() == nil {
+			l.disconnects.Add(1)
 		}
 	}
 }

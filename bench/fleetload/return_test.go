@@ -33,11 +33,11 @@ func withOwnRelay(t *testing.T) runner.Options {
 
 func TestReadersReturnToEachServer(t *testing.T) {
 	for contestant, cases := range map[string][]string{
-		"sluice":           {caseAway, caseStragglers, caseRestart, caseFlood, caseLarge},
+		"sluice":           {caseAway, caseStragglers, caseRestart, caseFlood, caseLarge, caseCrowd},
 		clusterName:        {caseRestart, caseMove},
-		"nats":             {caseAway, caseRestart, caseFlood, caseLarge},
-		"centrifugo":       {caseAway, caseFlood, caseLarge},
-		"centrifugo-redis": {caseRestart, caseFlood, caseLarge},
+		"nats":             {caseAway, caseRestart, caseFlood, caseLarge, caseCrowd},
+		"centrifugo":       {caseAway, caseFlood, caseLarge, caseCrowd},
+		"centrifugo-redis": {caseRestart, caseFlood, caseLarge, caseCrowd},
 	} {
 		t.Run(contestant, func(t *testing.T) {
 			t.Parallel()
@@ -111,6 +111,21 @@ func (i impatient) follow(ctx context.Context, at *server.Server, r *reader) err
 	return i.resumer.follow(ctx, at, r)
 }
 
+// unfair is a server that disconnects the first reader several times when it comes back.
+type unfair struct {
+	resumer
+	times int // owned by that reader's goroutine
+}
+
+func (u *unfair) follow(ctx context.Context, at *server.Server, r *reader) error {
+	if r.user != name('u', 0) || r.position.text == nil || u.times == 0 {
+		return u.resumer.follow(ctx, at, r)
+	}
+	u.times--
+	r.setOpen(true)
+	return io.EOF
+}
+
 // absent is a server that never takes a reader back.
 type absent struct{ resumer }
 
@@ -135,7 +150,7 @@ func playBacklog(t *testing.T, c, name string, b Backlog, contestant resumer) (*
 
 func TestABacklogCountsDisconnectedReaders(t *testing.T) {
 	t.Parallel()
-	f := func(c string, b Backlog, contestant resumer, want int) {
+	f := func(c string, b Backlog, contestant resumer, want, wantInAll int) {
 		t.Helper()
 		run, err := playBacklog(t, c, "sluice", b, contestant)
 		if err != nil {
@@ -144,12 +159,14 @@ func TestABacklogCountsDisconnectedReaders(t *testing.T) {
 		figure := func(m results.Measure) float64 {
 			return run.Benchmarks[0].Series(results.Key{Load: c, Server: "sluice"}, m).Median()
 		}
-		if figure(disconnectedReaders) != float64(want) || !(figure(peakMemory) > 0 && figure(currentAfter) > 0) {
-			t.Errorf("want %d disconnected:\n%s", want, run.Markdown())
+		counted := figure(disconnectedReaders) == float64(want) && figure(allDisconnects) == float64(wantInAll)
+		if !counted || !(figure(peakMemory) > 0 && figure(currentAfter) > 0) {
+			t.Errorf("want %d disconnected, %d times in all:\n%s", want, wantInAll, run.Markdown())
 		}
 	}
-	f(caseFlood, QuickReturn.Flood, impatient{new(cursorRelay)}, QuickReturn.Flood.Readers)
-	f(caseLarge, QuickReturn.Large, new(cursorRelay), 0) // to leave is no disconnect
+	f(caseFlood, QuickReturn.Flood, impatient{new(cursorRelay)}, QuickReturn.Flood.Readers, QuickReturn.Flood.Readers)
+	f(caseLarge, QuickReturn.Large, new(cursorRelay), 0, 0) // to leave is no disconnect
+	f(caseCrowd, QuickReturn.Crowd, &unfair{resumer: new(cursorRelay), times: 3}, 1, 3)
 }
 
 func TestOnlyTheBaseMayLeaveReadersBehind(t *testing.T) {
@@ -179,7 +196,7 @@ func TestTheBaseRunsBesideTheRelayInEachCase(t *testing.T) {
 			got = append(got, l.Name+"/"+s.Name)
 		}
 	}
-	const want = "flood/sluice flood/base flood/nats large/sluice large/base large/nats"
+	const want = "flood/sluice flood/base flood/nats large/sluice large/base large/nats crowd/sluice crowd/base crowd/nats"
 	if err != nil || strings.Join(got, " ") != want {
 		t.Error(got, err)
 	}
@@ -236,6 +253,7 @@ func TestAReturnRefusesBadOptions(t *testing.T) {
 		"readers":          func(o *Return) { o.Readers = 1 },
 		"rate":             func(o *Return) { o.Rate = 0 },
 		"flood's rate":     func(o *Return) { o.Flood.Rate = 0 },
+		"crowd":            func(o *Return) { o.Crowd.Readers = 0 },
 		"second build":     func(o *Return) { o.Servers = []string{baseName} },
 		"negative":         func(o *Return) { o.Spread = -1 },
 	} {

@@ -15,20 +15,22 @@ minute in each of three rounds. Writes return.md to the --out directory.
 
 The servers are sluice, nats, centrifugo and centrifugo-redis, and on request
 sluice-cluster, which has two nodes. "make peers" installs the peers, except redis-server;
-missing ones are skipped. --base adds base. The first four cases run by default.
+missing ones are skipped. --base adds base. The first five cases run by default.
 
    away        The connections are reset, and the readers stay away for a while.
    restart     The server shuts down gracefully and starts again.
    flood       200 readers of a flood stop reading for 2 s.
    large       500 readers come back, and have missed three events of 900 kB.
+   crowd       1,000 readers come back over links of 1 Mbit/s, and have missed 1 MB.
    stragglers  As away, but the readers come back over 30 s.
    move        One node of sluice-cluster stops, and its readers go to the other.
 
-The cases flood and large each get a new server, and also report its peak of memory and
-how many readers it disconnected. They have their own sizes, and a limit of 30 s unless
-you set --limit. A round of both takes under 3 minutes for all servers.
+The cases flood, large and crowd each get a new server, and also report its peak of memory
+and how many readers it disconnected. They have their own sizes. Unless you set --limit,
+the crowd has 60 s and the others 30 s. A round of the three takes about 4 minutes.
 
    sluicebench return --cases flood,large --base old/sluice
+   sluicebench return --cases crowd --crowd 3000 --only sluice
    sluicebench return --only sluice --teams --cases away,stragglers,restart
    sluicebench return --only sluice-cluster --cases away,move
    sluicebench return --only sluice --cases restart --env SLUICE_DRAIN=10s
@@ -44,6 +46,7 @@ func returnEntry() entry {
 		&cli.BoolFlag{Name: "teams", Usage: "let two readers in five follow a team instead of a session, which is 40 times the deliveries"},
 		&cli.FloatFlag{Name: "rate", Value: standard.Rate, Usage: "`N` events a second"},
 		&cli.FloatFlag{Name: "flood-rate", Value: standard.Flood.Rate, Usage: "`N` events a second in the case flood"},
+		&cli.IntFlag{Name: "crowd", Value: standard.Crowd.Readers, Usage: "`N` readers in the case crowd"},
 		&cmdline.DurationFlag{Name: "away", Value: standard.Away, Usage: "`DURATION` for which the readers stay away"},
 		&cmdline.DurationFlag{Name: "spread", Value: standard.Spread, Usage: "`DURATION` within which they come back"},
 		&cmdline.DurationFlag{Name: "limit", Value: standard.Limit, Usage: "`DURATION` after that until all must be current; it also bounds a shutdown"},
@@ -64,10 +67,12 @@ func returnBenchmark(cmd *cli.Command, common *runner.Options) (runner.Benchmark
 	applyFlag(cmd, flagConsumers, cmd.Int, &o.Readers)
 	applyFlag(cmd, "rate", cmd.Float, &o.Rate)
 	applyFlag(cmd, "flood-rate", cmd.Float, &o.Flood.Rate)
+	applyFlag(cmd, "crowd", cmd.Int, &o.Crowd.Readers)
 	applyFlag(cmd, "away", cmd.Duration, &o.Away)
 	applyFlag(cmd, "spread", cmd.Duration, &o.Spread)
 	applyFlag(cmd, "limit", cmd.Duration, &o.Limit)
 	applyFlag(cmd, "limit", cmd.Duration, &o.Flood.Limit)
 	applyFlag(cmd, "limit", cmd.Duration, &o.Large.Limit)
+	applyFlag(cmd, "limit", cmd.Duration, &o.Crowd.Limit)
 	return o.Benchmark(common)
 }
