@@ -105,8 +105,8 @@ func TestQueueKeepsNoEntryThatWasShed(t *testing.T) {
 		u.append(count, 0, simloop.Notice)
 		settle(t, u.Engine)
 	}
-	u.append(50, 0, simloop.Debug)
 	u.append(1, 0, simloop.Notice)
+	u.append(50, 0, simloop.Debug)
 	settle(t, u.Engine)
 	if n := u.kept(); n > 3 {
 		t.Errorf("%d entries are kept for three frames", n)
