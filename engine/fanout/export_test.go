@@ -41,6 +41,14 @@ func (m *Member) BufferBytes() (n int) {
 	return n
 }
 
+// RecentStandInBytes returns the size of the frames that the set keeps for further queues.
+func (s *Set) RecentStandInBytes() (n int) {
+	for _, e := range s.slow.standIns.recent {
+		n += len(e.Base())
+	}
+	return n
+}
+
 // CountsWindows reports whether any of the budget for windows is in use.
 func (s *Set) CountsWindows() bool {
 	w := &s.catchUp.windows

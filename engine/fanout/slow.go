@@ -33,11 +33,13 @@ type slowConsumers struct {
 	watched    memberList[progress]
 	checkTimer loop.Timer
 	lags       []*lag // free list
+	standIns   standIns
 }
 
 func (sl *slowConsumers) init(lp *loop.Loop, limits Limits, maxPieceBytes int) {
 	sl.lp, sl.stallAfter = lp, limits.StallAfter
 	sl.maxPieceBytes = maxPieceBytes
+	sl.standIns.init(lp)
 	sl.checkTimer.Fire = sl.planChecks
 }
 

@@ -121,7 +121,8 @@ func (m *Member) queueEntry(e *stream.Entry, i int) bool {
 	default:
 		r := m.ownRecord(e, m.subs[i], len(e.Frame(m.subs[i].Form)))
 		r.sub = uint16(i)
-		m.lag.queue.push([]Record{m.subs[i].forQueue(r)}, int64(r.size), nil)
+		r = m.set.slow.standIns.forQueue(m.subs[i], r)
+		m.lag.queue.push([]Record{r}, int64(r.size), nil)
 	}
 	return true
 }

@@ -3,7 +3,9 @@ package fanout
 import (
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
@@ -44,20 +46,70 @@ func (oneForm) AppendKeys(dst []uint64) []uint64                       { return 
 func (oneForm) Resolve(stream.Form) (form, base stream.Form)           { return 0, 0 }
 func (oneForm) AppendFrame(dst []byte, _ stream.Form, _ []byte) []byte { return dst }
 
-// forQueue returns r, a record of the subscription, as a queue holds it.
-func (s *Sub) forQueue(r Record) Record {
-	if r.isHeavy() {
-		r.entry = standIn(r.entry, s.frame(&r))
+const (
+	// recentBytes bounds what standIns keeps alive, and recentTime for how long. Groups queue
+	// the same entry within their subscriptions' delay.
+	recentBytes = 2 << 20
+	recentTime  = time.Second
+	// standInBytes estimates the memory of a stand-in and its place in a map.
+	standInBytes = 160
+)
+
+// standIns remembers the latest stand-ins of a loop's queues, so that a thousand groups that
+// queue the same frame need only one. Owned by the loop.
+type standIns struct {
+	lp     *loop.Loop
+	recent map[frameKey]*stream.Entry
+	bytes  int
+	timer  loop.Timer // scheduled while recent is not nil
+}
+
+// frameKey has all that the bytes of a frame depend on. The log never reuses a position, and
+// a form has at most one stream.Framer.
+type frameKey struct {
+	pos      stream.Pos
+	form     stream.Form
+	isFramed bool
+}
+
+func (t *standIns) init(lp *loop.Loop) {
+	t.lp = lp
+	t.timer.Fire = func() { t.recent = nil }
+}
+
+// forQueue returns r, a record of s, as a queue holds it.
+func (t *standIns) forQueue(s *Sub, r Record) Record {
+	if !r.isHeavy() {
+		return r
 	}
+	by, form := s.framing(r.trailer)
+	key := frameKey{r.entry.Pos(), form, by != nil}
+	e := t.recent[key]
+	if e == nil {
+		e = standIn(r.entry, s.frame(&r))
+		t.remember(key, e)
+	}
+	r.entry = e
 	return r
 }
 
-// queuedRecords returns the records of b as queues hold them: shared, immutable.
-func (g *Group) queuedRecords(b *Batch) []Record {
+func (t *standIns) remember(key frameKey, e *stream.Entry) {
+	if t.recent == nil || t.bytes > recentBytes {
+		t.recent = map[frameKey]*stream.Entry{}
+		t.bytes = 0
+		t.lp.Schedule(&t.timer, t.lp.Now().Add(recentTime))
+	}
+	t.recent[key] = e
+	t.bytes += int(e.SizeBytes) + standInBytes
+}
+
+// queuedRecords returns the records of b, a batch of the member's group, as queues hold them:
+// shared, immutable.
+func (m *Member) queuedRecords(b *Batch) []Record {
 	if b.queued == nil {
 		b.queued = make([]Record, len(b.recs))
 		for i, r := range b.recs {
-			b.queued[i] = g.subs[r.sub].forQueue(r)
+			b.queued[i] = m.set.slow.standIns.forQueue(m.subs[r.sub], r)
 		}
 	}
 	return b.queued

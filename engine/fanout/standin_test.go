@@ -2,6 +2,7 @@ package fanout_test
 
 import (
 	"bytes"
+	"fmt"
 	"runtime"
 	"slices"
 	"testing"
@@ -126,5 +127,55 @@ func TestQueuedEntryThatIsWithdrawnIsSentAsItselfOrAsAStandIn(t *testing.T) {
 		if !bytes.Equal(c.Socket.Received(), u.text) {
 			t.Errorf("%d bytes more: got %q", extraBytes, c.Socket.Received())
 		}
+	}
+}
+
+func TestGroupsShareStandInsOnlyOfTheirOwnForm(t *testing.T) {
+	const groups, forms, events = 200, 2, 200
+	u, _ := newUnbuffered(t, fanout.Limits{})
+	for i := range groups {
+		sub := subscription(t, "a", fmt.Sprint("session:s|own", i))
+		sub.Form = stream.Form(1 + i%forms)
+		u.Connect("c", 0, 0, false).Member.Subscribe(sub, fanout.Plan{}, nil)
+	}
+	settle(t, u.Engine)
+	u.append(1, heavyBytes, simloop.Notice)
+	settle(t, u.Engine)
+	before := liveHeap()
+	for range events / 20 {
+		u.append(20, heavyBytes, simloop.Notice)
+		settle(t, u.Engine)
+	}
+	if each := (liveHeap() - before) / (groups * events); each > 100 {
+		t.Errorf("each queued record takes %d bytes", each)
+	}
+	for i, c := range u.Conns[1:] {
+		var want []byte
+		for _, e := range u.entries {
+			want = e.Value().AppendFrame(want, stream.Form(1+i%forms))
+		}
+		c.Socket.Room(simloop.Unlimited)
+		settle(t, u.Engine)
+		if !bytes.Equal(c.Socket.Received(), want) {
+			t.Fatalf("member %d got other frames than those of its form", i)
+		}
+	}
+}
+
+func TestRecentStandInsAreBoundedAndFreed(t *testing.T) {
+	u, c := newUnbuffered(t, fanout.Limits{})
+	for range 500 {
+		settle(t, u.Engine)
+		u.append(50, heavyBytes, simloop.Notice)
+	}
+	c.Socket.Room(simloop.Unlimited)
+	settle(t, u.Engine)
+	if n := c.Set.RecentStandInBytes(); n == 0 || n > 2<<20 {
+		t.Errorf("of %d bytes, %d are remembered", len(u.text), n)
+	}
+	u.Clock.Advance(2 * time.Second)
+	settle(t, u.Engine)
+	if n := c.Set.RecentStandInBytes(); n != 0 {
+		t.Errorf("nobody lags, and %d bytes are remembered", n)
 	}
 }
