@@ -3,6 +3,7 @@ package memorylimit
 import (
 	"fmt"
 	"net/url"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -27,6 +28,14 @@ func TestCheckReadsTheCgroupAndOnlyWarns(t *testing.T) {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q in:\n%s", want, out)
 		}
+	}
+}
+
+func TestARelayInACgroupUsesNoHugePages(t *testing.T) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", start(t).PID()))
+	fixture.NoError(t, err)
+	if strings.Contains(string(status), "THP_enabled:\t1") {
+		t.Error("transparent huge pages are on")
 	}
 }
 

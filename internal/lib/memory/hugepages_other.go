@@ -1,0 +1,6 @@
+//go:build !linux
+
+package memory
+
+// AvoidHugePages does nothing, because only Linux has cgroups.
+func AvoidHugePages() {}
