@@ -352,7 +352,7 @@ func (st *eventStream) appendWarnings(dst []byte, req streamRequest) []byte {
 
 func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 	s := st.s
-	st.reader = s.store.NewReader(st.peer, s.worker(st.peer.Worker()).Worker, st.grant, req.filter, req.ceiling, wire, req.start)
+	st.reader = s.store.NewReader(st.peer, s.worker(st.peer.Worker()).Worker, st.fleet, st.grant, req.filter, req.ceiling, wire, req.start)
 	st.reader.ShowFleet = req.showFleet
 	if req.live {
 		s.limitAge(st.peer, st)

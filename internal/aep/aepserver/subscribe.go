@@ -166,7 +166,7 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	sub.Sub = fanout.Sub{ID: ids[:len(id)], Selector: selects, Form: form, Track: !withCursor, Data: sub}
 	if withCursor {
 		start := k.s.startOf(req.Cursor, req.Since, k.peer.Now())
-		reader := k.s.store.NewReader(k.peer, k.w.Worker, k.grant, filter, ceiling, entry.WireSocket, start)
+		reader := k.s.store.NewReader(k.peer, k.w.Worker, k.fleet, k.grant, filter, ceiling, entry.WireSocket, start)
 		reader.ShowFleet = req.ShowFleet
 		sub.Cursor = &reader.Cursor
 	}

@@ -35,6 +35,7 @@ type Fleet struct {
 	lines   retentionLines
 
 	// Atomic. A connection counts in the fleet that its grant publishes to.
+	PageBytes     atomic.Int64  // of the history, which its readers have yet to read
 	Streams       atomic.Int64  // live SSE streams
 	Subscriptions atomic.Int64  // of WebSockets
 	Open          atomic.Int64  // WebSockets

@@ -13,20 +13,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// A page is the frames that one reader gets from the history at a time. Most pages end with a
-// stored batch, but a page that reaches its limit ends inside one. A stalled reader keeps its
-// page in memory, so a new page gets only a share of what the others have left of pagesBytes.
-//
-// Once that share is down to smallPageBytes, pages are small. Such a page fits into its reader's
-// window, and the next is not read until the socket has taken it. So a crowd of stalled readers
-// holds no pages.
-const (
-	maxPageBytes   = 1 << 20
-	smallPageBytes = 16 << 10
-	pagesBytes     = 64 << 20
-	pageShare      = 16
-)
-
 // While a page (the frames that a reader gets from the history at a time) has less than
 // smallPageBytes, further read jobs add to it before it is sent. That goes on for at most
 // pageWait, or for emptyPageWait while the page has no events and would carry only a cursor.
@@ -158,7 +144,7 @@ func (p *logPage) run(ctx context.Context) {
 		return
 	}
 	s := p.r.s
-	p.limit = s.pageLimit(p.windowBytes)
+	p.limit = p.r.pageLimit(p.windowBytes, p.past.readBytes)
 	end, err := p.past.reader.Read(ctx, p)
 	p.at = p.past.reader.Cursor()
 	p.r.readMillis.Store(s.timeOf(p.at))
@@ -175,19 +161,10 @@ func (p *logPage) run(ctx context.Context) {
 	goesOn = !end && p.size() < min(p.limit, smallPageBytes) && time.Since(p.began) < wait && !p.past.isOver(p.r, p.at)
 }
 
-// pageLimit returns the size of a new page for a reader with such a window. Any goroutine.
-func (s *Store) pageLimit(windowBytes int) int {
-	budget := s.hub.Memory.Fit(4*pagesBytes) / 4 // the readers' windows and the cache need memory too
-	if share := (budget - s.pageBytes.Load()) / pageShare; share > smallPageBytes {
-		return int(min(share, maxPageBytes))
-	}
-	return min(smallPageBytes, windowBytes)
-}
-
 // count adds the page's memory to the total of all pages, where it stays until the loop takes
 // the page.
 func (p *logPage) count() {
-	p.r.s.pageBytes.Add(int64(p.heldBytes() - p.counted))
+	p.r.countPageBytes(p.heldBytes() - p.counted)
 	p.counted = p.heldBytes()
 }
 
@@ -197,6 +174,7 @@ func (p *logPage) finish(failed bool) {
 		p.addCursor(p.at)
 	}
 	p.r.s.pagesRead.Add(1)
+	p.past.readBytes += int64(p.size())
 	p.r.w.OnLoop(func() { p.past.take(p.r, p, failed) })
 }
 

@@ -92,12 +92,13 @@ func (js journalStore) job(fleet string, barrier bool, f func(context.Context, e
 // next page only when the socket has taken the previous one, so a slow consumer holds at most
 // one page. Owned by its loop.
 type journalPast struct {
-	js      journalStore
-	reader  *history.Reader // owned by the job while there is one
-	trimmed bool            // likewise; no event was sent since the last "trimmed" gap
-	page    *logPage        // nil while a job runs
-	retry   loop.Timer
-	needles func() needles // of the filter; a reader that finds all in the cache needs none
+	js        journalStore
+	reader    *history.Reader // owned by the job while there is one
+	trimmed   bool            // likewise; no event was sent since the last "trimmed" gap
+	readBytes int64           // likewise; of all pages so far
+	page      *logPage        // nil while a job runs
+	retry     loop.Timer
+	needles   func() needles // of the filter; a reader that finds all in the cache needs none
 }
 
 func (js journalStore) past(r *Reader) past {
@@ -161,7 +162,7 @@ func (p *journalPast) isOver(r *Reader, at history.Cursor) bool {
 // frames that it had read are still valid and are sent. If there are none, the read is
 // retried.
 func (p *journalPast) take(r *Reader, page *logPage, failed bool) {
-	r.s.pageBytes.Add(-int64(page.counted))
+	r.countPageBytes(-page.counted)
 	if r.s.timeOf(r.at) > 0 { // the start of the log has no time, so the page's end stands for it
 		r.readMillis.Store(0)
 	}

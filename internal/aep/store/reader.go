@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -21,6 +22,7 @@ type Reader struct {
 	s       *Store
 	w       *Worker
 	peer    *serve.Peer
+	fleet   *hub.Fleet  // for which its pages count
 	grant   *auth.Grant // as it was when it subscribed
 	filter  *aep.Filter // narrowed to the grant, as is ceiling
 	ceiling aep.Ceiling
@@ -59,8 +61,8 @@ type past interface {
 
 // NewReader returns a reader for a subscription. from is zero if the client's
 // cursor is unreadable.
-func (s *Store) NewReader(p *serve.Peer, w *Worker, g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling, wire int, from history.Cursor) *Reader {
-	r := &Reader{s: s, w: w, peer: p, grant: g, filter: filter, ceiling: ceiling, wire: wire, at: from}
+func (s *Store) NewReader(p *serve.Peer, w *Worker, f *hub.Fleet, g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling, wire int, from history.Cursor) *Reader {
+	r := &Reader{s: s, w: w, peer: p, fleet: f, grant: g, filter: filter, ceiling: ceiling, wire: wire, at: from}
 	r.Archive, r.Framer = r, cursorFramer{s}
 	if from.Kind == 0 {
 		r.at = s.Head()
@@ -158,7 +160,7 @@ func (r *Reader) Close() {
 
 // hold accounts for the memory of the reader's page.
 func (r *Reader) hold(bytes int) {
-	r.s.pageBytes.Add(int64(bytes - r.held))
+	r.countPageBytes(bytes - r.held)
 	r.held = bytes
 }
 

@@ -190,3 +190,38 @@ func TestGapsWithoutAHistory(t *testing.T) {
 		r.Ask("GET /cursor?cursor="+foreign, "Authorization: Bearer t-writer").WantSoon(`"lost"`)
 	})
 }
+
+// Covers R833.
+func TestStalledReadersLeaveLargePagesToQuickOnes(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("moves many megabytes")
+	}
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, _ *historytest.Memory) {
+		var events []string
+		for seq := range 500 {
+			events = append(events, aeptest.Notice(seq, 8<<10))
+		}
+		r.StartPost("blue", events...).WantSoon(" 202 ")
+		r.StartPost("red", events...).WantSoon(" 202 ")
+		r.TurnWindow()
+		pagesOf := func(fleet string) int64 {
+			before := r.Surface.Counters().PagesRead
+			r.CursorStream(fleet, "cursor=start")
+			for range 10 {
+				r.Settle()
+			}
+			return r.Surface.Counters().PagesRead - before
+		}
+		alone := pagesOf("red")
+		for range 200 {
+			w := r.Dial()
+			w.Room(1000)
+			w.Send("GET /stream?access_token=t-blue&cursor=start HTTP/1.0\r\nHost: x\r\n\r\n")
+		}
+		r.Settle()
+		if other, same := pagesOf("red"), pagesOf("blue"); other > alone || same > 150 {
+			t.Errorf("a replay takes %d pages; beside the stalled readers %d, and %d in their fleet", alone, other, same)
+		}
+	})
+}
