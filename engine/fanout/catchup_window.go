@@ -9,6 +9,10 @@ const (
 	// socketBytes is what a socket takes even if its peer does not read: half of the smallest
 	// send buffer that the relay chooses.
 	socketBytes = 32 << 10
+	// A peer that has taken readerBytes has done more than fill its buffers. Its window may take
+	// 1/readerShare of a further part of the budget, which those that never read cannot use up.
+	readerBytes = 256 << 10
+	readerShare = 8
 )
 
 // windows bounds the memory of the members that catch up. A window is the batch of one step. It
@@ -16,8 +20,8 @@ const (
 // windows save writes, so they shrink only as the waiting ones use up a budget. Nobody ever
 // waits for that budget. Owned by the loop.
 //
-// An account may use as much of the budget as remains free, so its stalled members leave half
-// to other accounts. Only a window's bytes beyond leastWindowBytes count.
+// An account may use as much of the budget as remains free, or twice that for those who read,
+// so it always leaves some to others. Only a window's bytes beyond leastWindowBytes count.
 type windows struct {
 	freeBytes int
 	accounts  map[*share.Account]*waitingWindows // those that have any
@@ -35,20 +39,25 @@ func (w *windows) init(limits Limits) {
 	w.accounts = map[*share.Account]*waitingWindows{}
 }
 
-// allowance returns the size of the account's next window. It divides what the account has left
+// allowance returns the size of a member's next window. It divides what the account has left
 // among its waiting members, so that the windows of a crowd become equal.
-func (w *windows) allowance(account *share.Account) int {
-	bytes := w.freeBytes / 2
-	if own := w.accounts[account]; own != nil {
-		bytes = (w.freeBytes - own.bytes) / (own.count + 1)
+func (w *windows) allowance(m *Member) int {
+	own := w.accounts[m.account()]
+	if own == nil {
+		return max(w.freeBytes/2, leastWindowBytes)
+	}
+	bytes := (w.freeBytes - own.bytes) / (own.count + 1)
+	if m.out.taken >= readerBytes {
+		bytes = max(bytes, (w.freeBytes-own.bytes/2)/readerShare)
 	}
 	return max(bytes, leastWindowBytes)
 }
 
 // add counts b until its last release. A window's last frame can exceed the allowance. That
 // excess does not count, or else one account could use up the whole budget.
-func (w *windows) add(b *Batch, account *share.Account) {
-	bytes := min(len(b.bytes), w.allowance(account))
+func (w *windows) add(b *Batch, m *Member) {
+	bytes := min(len(b.bytes), w.allowance(m))
+	account := m.account()
 	own := w.accounts[account]
 	if own == nil {
 		own = &waitingWindows{all: w, account: account}
@@ -78,7 +87,7 @@ func (m *Member) WindowBytes() int {
 	if m.coding().pays(1) || m.mirror == mirrorAhead {
 		most = min(most, unitBytes)
 	}
-	allowed := m.set.catchUp.windows.allowance(m.account())
+	allowed := m.set.catchUp.windows.allowance(m)
 	if allowed < socketBytes {
 		// What the socket takes at once will not wait, and so needs no budget.
 		allowed = max(allowed, socketBytes-m.unackedBytes())

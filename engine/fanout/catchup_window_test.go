@@ -87,8 +87,8 @@ func TestQuickReadersBesideAStalledCrowd(t *testing.T) {
 	if got := b.writesOfQuickReader(other); got != alone {
 		t.Errorf("another account's reader took %d writes, and %d without the crowd", got, alone)
 	}
-	if got := b.writesOfQuickReader(own); got > 32 {
-		t.Errorf("the same account's reader took %d writes, want windows of 32 KiB", got)
+	if got := b.writesOfQuickReader(own); got > 20 {
+		t.Errorf("the same account's reader took %d writes, want windows of 32 KiB and then larger ones", got)
 	}
 	for _, c := range crowd {
 		c.Close()
