@@ -19,6 +19,7 @@ const (
 	caseRestart    = "restart"    // every node shuts down and starts again
 	caseMove       = "move"       // one of two nodes shuts down, and its readers go to the other
 	caseFlood      = "flood"      // the readers of a flood stop reading for a while
+	caseSteady     = "steady"     // the same, with small events, a longer pause and a longer load
 	caseLarge      = "large"      // the readers come back, and have missed large events
 	caseCrowd      = "crowd"      // the readers come back over slow links, and have missed many events
 )
@@ -27,7 +28,7 @@ var (
 	// returnCases share a server, and run in this order. A move leaves a node down.
 	returnCases = []string{caseAway, caseStragglers, caseRestart, caseMove}
 	// backlogCases each get a new server, so that its peak of memory is their own.
-	backlogCases = []string{caseFlood, caseLarge, caseCrowd}
+	backlogCases = []string{caseFlood, caseSteady, caseLarge, caseCrowd}
 )
 
 // The servers that a Return treats differently from the others.
@@ -71,6 +72,7 @@ type Return struct {
 	Lag      time.Duration // how far behind a reader may be and still count as current
 
 	Flood, Large, Crowd Backlog
+	SteadyFlood         SteadyFlood
 
 	backlog *Backlog // of the case that is played, or nil
 }
@@ -84,6 +86,8 @@ var (
 		Flood: Backlog{Readers: 200, DataBytes: 2000, Rate: 1500, Length: 15 * time.Second, Pause: 2 * time.Second, Lag: 500 * time.Millisecond, Limit: 30 * time.Second},
 		Large: Backlog{Readers: 500, DataBytes: 900_000, Rate: 3, Length: time.Second, Limit: 30 * time.Second},
 		Crowd: Backlog{Readers: 1000, DataBytes: 2000, Rate: 500, Length: time.Second, LinkBytes: 125_000, Limit: time.Minute},
+
+		SteadyFlood: SteadyFlood{Readers: 200, Rate: 8000, PauseEvents: 35_000, Lag: 500 * time.Millisecond, Limit: 30 * time.Second},
 	}
 	QuickReturn = Return{
 		Servers: StandardReturn.Servers, Cases: StandardReturn.Cases,
@@ -92,6 +96,8 @@ var (
 		Flood: Backlog{Readers: 20, DataBytes: 2000, Rate: 400, Length: time.Second, Pause: 300 * time.Millisecond, Lag: time.Minute, Limit: 40 * time.Second},
 		Large: Backlog{Readers: 20, DataBytes: 900_000, Rate: 3, Length: time.Second, Limit: 40 * time.Second},
 		Crowd: Backlog{Readers: 20, DataBytes: 2000, Rate: 500, Length: time.Second, LinkBytes: 1_250_000, Limit: 40 * time.Second},
+
+		SteadyFlood: SteadyFlood{Readers: 20, Rate: 400, PauseEvents: 120, Lag: time.Minute, Limit: 40 * time.Second},
 	}
 )
 
@@ -112,6 +118,9 @@ func (o Return) Benchmark(common *runner.Options) (runner.Benchmark, error) {
 	}
 	if slices.Contains(o.Cases, caseFlood) {
 		loads = append(loads, o.withBacklog(o.Flood).load(caseFlood))
+	}
+	if slices.Contains(o.Cases, caseSteady) {
+		loads = append(loads, o.withBacklog(o.steadyBacklog()).load(caseSteady))
 	}
 	if slices.Contains(o.Cases, caseLarge) {
 		loads = append(loads, o.withBacklog(o.Large).load(caseLarge))
@@ -174,7 +183,7 @@ func (o Return) layout(env []string) results.Layout {
 	return results.Layout{Name: "return", Title: "Readers that come back at once", Method: method, Tables: []results.Table{
 		{Title: "Time", Loads: loads, Measures: []results.Measure{currentAfter, slowestQuestion, slowestNewcomer, medianAway, failedAttempts}},
 		{Title: "Cost and faults", Loads: loads, Measures: []results.Measure{returnCPU, returnCPURatio, readersCPU, missingEvents, repeatedEvents}},
-		o.floodTable(), o.largeTable(), o.crowdTable(),
+		o.floodTable(), o.steadyTable(), o.largeTable(), o.crowdTable(),
 	}}
 }
 
@@ -204,6 +213,8 @@ func (o Return) validate() error {
 		return fmt.Errorf("%w: the rate must be 100 to 100000", runner.ErrOptions)
 	case !(o.Flood.Rate >= 100 && o.Flood.Rate <= 100_000):
 		return fmt.Errorf("%w: the flood's rate must be 100 to 100000", runner.ErrOptions)
+	case !(o.SteadyFlood.Rate >= 100 && o.SteadyFlood.Rate <= 100_000):
+		return fmt.Errorf("%w: the steady rate must be 100 to 100000", runner.ErrOptions)
 	case min(o.Away, o.Spread) < 0 || o.Limit <= 0:
 		return fmt.Errorf("%w: no time may be negative, and the limit must be above 0", runner.ErrOptions)
 	}

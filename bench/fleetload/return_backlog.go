@@ -36,6 +36,7 @@ type Backlog struct {
 	LinkBytes int           // what a reader that comes back can read in a second; 0 is no limit
 	Lag       time.Duration // as in Return
 	Limit     time.Duration // as in Return
+	Hurries   bool          // a late publisher does not pause between batches
 }
 
 func (b *Backlog) events() int { return int(b.Rate * b.Length.Seconds()) }
@@ -65,7 +66,7 @@ func (o Return) withBacklog(b Backlog) *Return {
 func adaptToCase(spec *server.Spec, c string) {
 	comesBack := c == caseLarge || c == caseCrowd
 	switch {
-	case c == caseFlood:
+	case c == caseFlood || c == caseSteady:
 		spec.TLS = false // decrypting would make the client slower than the servers
 		if spec.Name == "nats" {
 			spec.Program = server.NATS("nats-flood.conf")
@@ -124,7 +125,7 @@ func (t *returnTrial) catchUp(ctx context.Context, c string) error {
 		l.running.Go(func() { l.publish(publishing, source) })
 	}
 	fallBehind := t.missEvents
-	if c == caseFlood {
+	if c == caseFlood || c == caseSteady {
 		fallBehind = t.pauseInFlood
 	}
 	since, err := fallBehind(ctx, publish)
@@ -141,6 +142,9 @@ func (t *returnTrial) catchUp(ctx context.Context, c string) error {
 	if late == nil {
 		values = append(values, currentAfter.Time(ended.Sub(began)))
 		late = t.await(ctx, 0, func() int { return l.behind(l.readers, ended) })
+	}
+	if c == caseSteady {
+		values = append(values, publisherLate.Time(l.worstLateness(time.Now())))
 	}
 	stopPublishing() // or live deliveries would fill the rest of the profile
 	peak, err := t.at.peakBytes()
@@ -172,7 +176,7 @@ func (t *returnTrial) pauseInFlood(ctx context.Context, publish func()) (time.Ti
 	publish()
 	pause(ctx, t.options.Steady)
 	if count := t.notCurrent(); count > 0 {
-		t.Note(caseFlood, fmt.Sprintf("%d readers were behind even before the pause", count))
+		t.Note(t.title, fmt.Sprintf("%d readers were behind even before the pause", count))
 	}
 	// A reader takes its lock for each event, so it stops reading its socket.
 	for _, r := range l.readers {

@@ -45,6 +45,7 @@ type returnLoad struct {
 	shape           Shape
 	rate            float64
 	total           int    // events to publish
+	hurries         bool   // as in Backlog
 	pattern         []byte // of all events, or nil for the demo's
 	sessions, teams []topicLog
 	questions       *topicLog
@@ -55,6 +56,7 @@ type returnLoad struct {
 	// Atomic.
 	absence     atomic.Pointer[absence]
 	published   atomic.Int64          // events that the server has acknowledged
+	lateNanos   atomic.Int64          // the longest from when an event was due until its acknowledgement
 	disconnects atomic.Int64          // readers' subscriptions that the server has ended
 	retries     atomic.Int64          // readers' attempts that ended without a subscription
 	lastError   atomic.Pointer[error] // of such an attempt, or of the publisher
@@ -77,6 +79,7 @@ func newReturnLoad(o *Return, contestant resumer, at *deployment) (*returnLoad, 
 	}
 	if b := o.backlog; b != nil {
 		l.total = b.events()
+		l.hurries = b.Hurries
 		l.pattern = b.pattern()
 	}
 	for i := range o.Readers {
@@ -118,7 +121,7 @@ func (l *returnLoad) dueAt(number int) time.Time {
 
 // publish sends what is due until ctx ends. It repeats a batch until the server takes it.
 func (l *returnLoad) publish(ctx context.Context, source *events) {
-	for next := 0; ctx.Err() == nil; pause(ctx, publishEvery) {
+	for next := 0; ctx.Err() == nil; {
 		var batch []publication
 		for end := min(l.dueBy(time.Now()), next+maxBatch); next < end; next++ {
 			batch = append(batch, l.draw(source, next))
@@ -126,13 +129,28 @@ func (l *returnLoad) publish(ctx context.Context, source *events) {
 		for len(batch) > 0 && ctx.Err() == nil {
 			err := l.contestant.publish(ctx, l.at.last(), batch)
 			if err == nil {
+				l.lateNanos.Store(int64(l.worstLateness(time.Now())))
 				l.published.Store(int64(next))
 				break
 			}
 			l.lastError.Store(new(fmt.Errorf("publishing: %w", err)))
 			pause(ctx, quickRetry)
 		}
+		if !l.hurries || len(batch) < maxBatch {
+			pause(ctx, publishEvery)
+		}
 	}
+}
+
+// worstLateness returns how far the publisher has been behind its schedule at most.
+// It includes the events that the server has yet to acknowledge.
+func (l *returnLoad) worstLateness(now time.Time) time.Duration {
+	next := int(l.published.Load())
+	worst := time.Duration(l.lateNanos.Load())
+	if next == l.total {
+		return worst
+	}
+	return max(worst, now.Sub(l.dueAt(next)))
 }
 
 // draw makes an event, and lists it for its topics.

@@ -196,7 +196,7 @@ func TestTheBaseRunsBesideTheRelayInEachCase(t *testing.T) {
 			got = append(got, l.Name+"/"+s.Name)
 		}
 	}
-	const want = "flood/sluice flood/base flood/nats large/sluice large/base large/nats crowd/sluice crowd/base crowd/nats"
+	const want = "flood/sluice flood/base flood/nats steady/sluice steady/base steady/nats large/sluice large/base large/nats crowd/sluice crowd/base crowd/nats"
 	if err != nil || strings.Join(got, " ") != want {
 		t.Error(got, err)
 	}
@@ -253,6 +253,7 @@ func TestAReturnRefusesBadOptions(t *testing.T) {
 		"readers":          func(o *Return) { o.Readers = 1 },
 		"rate":             func(o *Return) { o.Rate = 0 },
 		"flood's rate":     func(o *Return) { o.Flood.Rate = 0 },
+		"steady rate":      func(o *Return) { o.SteadyFlood.Rate = 0 },
 		"crowd":            func(o *Return) { o.Crowd.Readers = 0 },
 		"second build":     func(o *Return) { o.Servers = []string{baseName} },
 		"negative":         func(o *Return) { o.Spread = -1 },

@@ -22,12 +22,14 @@ missing ones are skipped. --base adds base. The first five cases run by default.
    flood       200 readers of a flood stop reading for 2 s.
    large       500 readers come back, and have missed three events of 900 kB.
    crowd       1,000 readers come back over links of 1 Mbit/s, and have missed 1 MB.
+   steady      200 readers stop reading for 35,000 small events, and the load goes on.
    stragglers  As away, but the readers come back over 30 s.
    move        One node of sluice-cluster stops, and its readers go to the other.
 
-The cases flood, large and crowd each get a new server, and also report its peak of memory
-and how many readers it disconnected. They have their own sizes. Unless you set --limit,
-the crowd has 60 s and the others 30 s. A round of the three takes about 4 minutes.
+The cases flood, large, crowd and steady each get a new server, and also report its peak of
+memory and how many readers it disconnected. They have their own sizes. Unless you set
+--limit, the crowd has 60 s and the others 30 s. A round of the first three takes about
+4 minutes.
 
    sluicebench return --cases flood,large --base old/sluice
    sluicebench return --cases crowd --crowd 3000 --only sluice
@@ -46,6 +48,7 @@ func returnEntry() entry {
 		&cli.BoolFlag{Name: "teams", Usage: "let two readers in five follow a team instead of a session, which is 40 times the deliveries"},
 		&cli.FloatFlag{Name: "rate", Value: standard.Rate, Usage: "`N` events a second"},
 		&cli.FloatFlag{Name: "flood-rate", Value: standard.Flood.Rate, Usage: "`N` events a second in the case flood"},
+		&cli.FloatFlag{Name: "steady-rate", Value: standard.SteadyFlood.Rate, Usage: "`N` events a second in the case steady"},
 		&cli.IntFlag{Name: "crowd", Value: standard.Crowd.Readers, Usage: "`N` readers in the case crowd"},
 		&cmdline.DurationFlag{Name: "away", Value: standard.Away, Usage: "`DURATION` for which the readers stay away"},
 		&cmdline.DurationFlag{Name: "spread", Value: standard.Spread, Usage: "`DURATION` within which they come back"},
@@ -67,6 +70,7 @@ func returnBenchmark(cmd *cli.Command, common *runner.Options) (runner.Benchmark
 	applyFlag(cmd, flagConsumers, cmd.Int, &o.Readers)
 	applyFlag(cmd, "rate", cmd.Float, &o.Rate)
 	applyFlag(cmd, "flood-rate", cmd.Float, &o.Flood.Rate)
+	applyFlag(cmd, "steady-rate", cmd.Float, &o.SteadyFlood.Rate)
 	applyFlag(cmd, "crowd", cmd.Int, &o.Crowd.Readers)
 	applyFlag(cmd, "away", cmd.Duration, &o.Away)
 	applyFlag(cmd, "spread", cmd.Duration, &o.Spread)
@@ -74,5 +78,6 @@ func returnBenchmark(cmd *cli.Command, common *runner.Options) (runner.Benchmark
 	applyFlag(cmd, "limit", cmd.Duration, &o.Flood.Limit)
 	applyFlag(cmd, "limit", cmd.Duration, &o.Large.Limit)
 	applyFlag(cmd, "limit", cmd.Duration, &o.Crowd.Limit)
+	applyFlag(cmd, "limit", cmd.Duration, &o.SteadyFlood.Limit)
 	return o.Benchmark(common)
 }
