@@ -13,6 +13,10 @@ import (
 // entry alive. Under a ceiling, a frame of 300 bytes can come from an event of megabytes. So a
 // record that has to wait gets a stand-in for such an entry.
 //
+// A queued record also gets one if its frame is not the entry's base frame. An entry drops such
+// frames when it leaves the log, and each member would then build them again. The queue holds
+// the frame instead of the entry, so that takes no more memory than it counts.
+//
 // A stand-in never learns that its entry was withdrawn. It need not, because only records that
 // were handed to a member get one, and those are sent in any case.
 
@@ -79,10 +83,11 @@ func (t *standIns) init(lp *loop.Loop) {
 
 // forQueue returns r, a record of s, as a queue holds it.
 func (t *standIns) forQueue(s *Sub, r Record) Record {
-	if !r.isHeavy() {
+	by, form := s.framing(r.trailer)
+	isDerived := form != 0 && !r.isLarge() // readers share a large frame in any case
+	if !isDerived && !r.isHeavy() {
 		return r
 	}
-	by, form := s.framing(r.trailer)
 	key := frameKey{r.entry.Pos(), form, by != nil}
 	e := t.recent[key]
 	if e == nil {

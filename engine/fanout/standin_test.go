@@ -179,3 +179,46 @@ func TestRecentStandInsAreBoundedAndFreed(t *testing.T) {
 		t.Errorf("nobody lags, and %d bytes are remembered", n)
 	}
 }
+
+// countedEvent counts the frames that are built of it.
+type countedEvent struct {
+	stream.Event
+	built *int
+}
+
+func (c countedEvent) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
+	*c.built++
+	return c.Event.AppendFrame(dst, f, base)
+}
+
+func TestQueuedFramesAreNotBuiltAgainAfterTheyLeaveTheLog(t *testing.T) {
+	const members, events = 10, 500
+	e := simloop.New(simloop.Config{LogEntries: 16})
+	for range members {
+		sub := &fanout.Sub{ID: "a", Selector: &growing{when: func() bool { return false }}, Form: 1}
+		e.Connect("c", 0, 0, false).Member.Subscribe(sub, fanout.Plan{}, nil)
+	}
+	settle(t, e)
+	var want []byte
+	built := 0
+	for seq := range int64(events) {
+		entry := event("s", seq).Entry()
+		want = entry.AppendFrame(want, 1)
+		entry.Event = countedEvent{entry.Event, &built}
+		e.Log.Append(entry)
+		e.Waker.Wake()
+		settle(t, e)
+	}
+	for _, c := range e.Conns {
+		for c.Member.Behind() {
+			c.Socket.Room(3333)
+			settle(t, e)
+		}
+		if !bytes.Equal(c.Socket.Received(), want) {
+			t.Fatalf("got %q", c.Socket.Received())
+		}
+	}
+	if built != events {
+		t.Errorf("%d frames were built for %d events", built, events)
+	}
+}
