@@ -192,3 +192,11 @@ func TestWindowHolderIsPassedOn(t *testing.T) {
 		t.Errorf("the holder is %q", got)
 	}
 }
+
+func TestOneWriteTakesAWholeWindowOfAReplay(t *testing.T) {
+	p, _ := newRig(t).connect(clientConfig())
+	const size = 256<<10 + 60_000
+	if n, err := p.app.t.Write(pattern(size)); n != size || err != nil {
+		t.Errorf("%d of %d bytes were taken, error %v", n, size, err)
+	}
+}
