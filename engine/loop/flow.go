@@ -45,7 +45,20 @@ func WindowHolderOf(h Handler) string {
 	return ""
 }
 
-// Socket is a Transport that implements all the optional interfaces. Handlers discover
+// RoomReporter is a Transport that can tell whether its kernel buffer is full. A layer that
+// wraps a transport must forward the call, using HasRoom.
+type RoomReporter interface {
+	// HasRoom reports whether the socket is writable now, even if OnWritable is yet to come.
+	HasRoom() bool
+}
+
+// HasRoom returns what the transport reports, or false if it is not a RoomReporter.
+func HasRoom(transport any) bool {
+	r, ok := transport.(RoomReporter)
+	return ok && r.HasRoom()
+}
+
+// Socket is a Transport with the other optional interfaces. Handlers discover
 // those by type assertion, so a wrapper that omitted one would disable it silently. A
 // layer such as TLS therefore takes and provides a Socket, and the compiler checks that
 // no method is missing.

@@ -36,6 +36,9 @@ type opening struct {
 // RemoteAddr implements loop.Transport.
 func (c *conn) RemoteAddr() netip.AddrPort { return c.remote }
 
+// HasRoom implements loop.RoomReporter.
+func (c *conn) HasRoom() bool { return loop.HasRoom(c.Socket) }
+
 // WindowHolder implements loop.WindowHolder.
 func (c *conn) WindowHolder() string { return loop.WindowHolderOf(c.h) }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/simloop"
 )
 
@@ -198,5 +199,14 @@ func TestOneWriteTakesAWholeWindowOfAReplay(t *testing.T) {
 	const size = 256<<10 + 60_000
 	if n, err := p.app.t.Write(pattern(size)); n != size || err != nil {
 		t.Errorf("%d of %d bytes were taken, error %v", n, size, err)
+	}
+}
+
+func TestHasRoomIsThatOfTheSocket(t *testing.T) {
+	p, _ := newRig(t).connect(clientConfig())
+	hadRoom := loop.HasRoom(p.app.t)
+	p.socket.Stall()
+	if hasRoom := loop.HasRoom(p.app.t); !hadRoom || hasRoom {
+		t.Errorf("room before the stall: %v, and after it: %v", hadRoom, hasRoom)
 	}
 }

@@ -81,6 +81,9 @@ func (c *conn) UnackedBytes() int {
 	return unackedBytes(c.fd)
 }
 
+// HasRoom implements loop.RoomReporter.
+func (c *conn) HasRoom() bool { return !c.closed && isWritable(uintptr(c.fd)) }
+
 // CloseWrite implements loop.Transport.
 func (c *conn) CloseWrite() {
 	if c.closePending || c.closed || c.shut {

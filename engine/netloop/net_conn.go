@@ -54,11 +54,6 @@ func (c *conn) arm() {
 	}()
 }
 
-func isWritable(fd uintptr) bool {
-	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, 0)
-	return n != 0
-}
-
 func (c *conn) open() {
 	c.r.meter.enter()
 	defer c.r.meter.leave()

@@ -31,6 +31,11 @@ func hungUp(fd int) bool {
 	return n > 0
 }
 
+func isWritable(fd uintptr) bool {
+	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, 0)
+	return n != 0
+}
+
 func setSendBuffer(fd, bytes int) {
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, bytes)
 }

@@ -178,3 +178,17 @@ func TestClosedWindowStaysChargedUnlessItIsReset(t *testing.T) {
 		t.Errorf("%d bytes stay charged", n)
 	}
 }
+
+func TestHasRoomFollowsTheReader(t *testing.T) {
+	s := serveStreams(t, Config{})("a")
+	hasRoom := func() (has bool) {
+		onLoop(t, s.l, func() { has = loop.HasRoom(s.Transport) })
+		return has
+	}
+	poll.Until(t, "a full socket", func() bool {
+		s.fill()
+		return !hasRoom()
+	})
+	s.drain()
+	poll.Until(t, "room", hasRoom)
+}

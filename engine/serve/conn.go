@@ -65,6 +65,9 @@ func (o *connSink) WantWritable() {
 	c.noteFull()
 }
 
+// HasRoom lets fanout tell a slow reader from one that waits for the loop.
+func (o *connSink) HasRoom() bool { return loop.HasRoom(o.tr) }
+
 // UnackedBytes lets fanout see the progress of a slow reader.
 func (o *connSink) UnackedBytes() int { return o.tr.UnackedBytes() }
 

@@ -116,6 +116,9 @@ func (s *Socket) WantWritable() {
 // UnackedBytes implements loop.Transport.
 func (s *Socket) UnackedBytes() int { return s.unacked }
 
+// HasRoom implements loop.RoomReporter.
+func (s *Socket) HasRoom() bool { return s.room != 0 }
+
 // CloseWrite implements loop.Transport.
 func (s *Socket) CloseWrite() { s.Finished = true }
 
