@@ -103,7 +103,7 @@ func (m *Member) distance() distance {
 // room. There is one for each distance (how much a member has left to read). The accounts that
 // the members belong to take turns. The zero value is empty.
 type readyQueue struct {
-	accounts map[*share.Account]*accountQueue
+	accounts map[queueKey]*accountQueue
 	turns    fifo[*accountQueue]
 	spare    []*accountQueue
 }
@@ -111,29 +111,36 @@ type readyQueue struct {
 // accountQueue holds the members of one account in a readyQueue. Members without an account
 // share one queue.
 type accountQueue struct {
-	account *share.Account
+	key     queueKey
 	members fifo[*Member]
 }
 
+// queueKey gives an account's self-paced members a queue of their own. Publishers may wait for
+// them, so a crowd of replays must not thin out their turns.
+type queueKey struct {
+	account   *share.Account
+	selfPaced bool
+}
+
 func (q *readyQueue) push(m *Member) {
-	account := m.account()
-	l := q.accounts[account]
+	key := queueKey{m.account(), m.selfPaced}
+	l := q.accounts[key]
 	if l == nil {
-		l = q.addAccount(account)
+		l = q.addAccount(key)
 	}
 	l.members.push(m)
 }
 
-func (q *readyQueue) addAccount(account *share.Account) *accountQueue {
+func (q *readyQueue) addAccount(key queueKey) *accountQueue {
 	l := popSpare(&q.spare)
 	if l == nil {
 		l = new(accountQueue)
 	}
 	if q.accounts == nil {
-		q.accounts = map[*share.Account]*accountQueue{}
+		q.accounts = map[queueKey]*accountQueue{}
 	}
-	l.account = account
-	q.accounts[account] = l
+	l.key = key
+	q.accounts[key] = l
 	q.turns.push(l)
 	return l
 }
@@ -145,8 +152,8 @@ func (q *readyQueue) endTurn(l *accountQueue) {
 		q.turns.push(l)
 		return
 	}
-	delete(q.accounts, l.account)
-	l.account = nil
+	delete(q.accounts, l.key)
+	l.key = queueKey{}
 	if len(q.spare) < spareAccountQueues {
 		q.spare = append(q.spare, l)
 	}
@@ -200,6 +207,7 @@ func (m *Member) feedContained(d distance, deadline time.Time) {
 			s.disconnect(m, DisconnectPanic)
 		}
 	}()
+	s.pacer.offer(m)
 	m.feed(d, deadline)
 	if m.loading() {
 		m.load(d, deadline)

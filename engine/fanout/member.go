@@ -190,6 +190,7 @@ type Member struct {
 	waiting   bool        // in catchUp.waiting or catchUp.released
 	selfPaced bool        // CatchUp: left its group because its queue was full; see switchToLog
 	watched   bool        // in slowConsumers.watched
+	sampled   bool        // in one of pacer.samples
 	place     int32       // Live: in group.members
 	answers   bool        // Live: a reply or Finish waits for the group's next batch
 	mirror    mirrorState // unless mirrorNone, it is in snapshots.mirrors

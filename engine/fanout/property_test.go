@@ -48,6 +48,7 @@ var opKinds = []struct {
 	{10, "poll", func(r *run, o op) { r.loop(o).Poll() }},
 	{22, "turn briefly", func(r *run, o op) { r.loop(o).Turn(1 + o.b%4) }},
 	{5, "turn", func(r *run, o op) { r.loop(o).Turn(0) }},
+	{3, "neglect", (*run).neglect},
 	{2, "wait", (*run).wait},
 	{4, "tick", func(r *run, o op) { r.engine.Clock.Advance(time.Duration(o.b%20) * time.Millisecond) }},
 	{1, "stop", (*run).stop},
@@ -144,6 +145,8 @@ type run struct {
 	*model
 	highest []int64 // sequence per session
 	past    []*simloop.Event
+
+	publishers [3]publishers // of each loop
 }
 
 // play runs ops and checks what came of them.
@@ -171,10 +174,11 @@ func play(sh shape, ops []op) (err error) {
 	if err := r.finish(); err != nil {
 		return err
 	}
-	for _, set := range r.engine.Sets {
+	for i, set := range r.engine.Sets {
+		pacedRuns += min(r.publishers[i].calls, 1)
 		_, behind := set.BehindFrom()
 		_, unwritten := set.NoisyFrom()
-		if behind || unwritten {
+		if behind || unwritten || r.publishers[i].isPaced {
 			return errors.New("all is written, and publishers still wait")
 		}
 		if set.CountsWindows() {
@@ -192,7 +196,7 @@ func (r *run) finish() error {
 	for _, c := range r.conns {
 		c.Socket.Room(simloop.Unlimited)
 	}
-	for _, wait := range []time.Duration{0, 10 * time.Second} {
+	for _, wait := range []time.Duration{0, 10 * time.Second, time.Second} {
 		r.engine.Clock.Advance(wait)
 		if err := r.engine.Settle(100_000); err != nil {
 			return err
@@ -233,6 +237,7 @@ func (r *run) connect(o op) {
 	finite := !r.tagged && o.c%6 == 5
 	c := &modelConn{finite: finite, mayStall: r.cfg.Limits.StallAfter == 0}
 	c.Conn = r.engine.Connect(fmt.Sprintf("c%d", len(r.conns)), o.a%len(r.engine.Loops), room, finite)
+	r.publishers[c.Loop.ID].waitFor(c.Conn)
 	if c.coding = r.codings[len(r.conns)%len(r.codings)]; c.coding.Encoder != nil {
 		c.coding.MinMembers = r.minMembers
 		c.Member.SetCoding(c.coding)
@@ -240,6 +245,18 @@ func (r *run) connect(o op) {
 	c.OnCut = func(fanout.DisconnectReason) { c.oldest = r.engine.Log.Oldest() }
 	r.conns = append(r.conns, c)
 }
+
+// neglect serves a connection a little, and then leaves its socket with room.
+func (r *run) neglect(o op) {
+	c := r.conn(o)
+	c.Socket.Room(1)
+	c.Loop.Poll()
+	c.Socket.Room(o.b % 400)
+	probe(r.engine, c.Loop, 4)
+}
+
+// pacedRuns counts the loops of all runs whose publishers were paced.
+var pacedRuns int
 
 // append adds an event: in order, far ahead, late, or one that was there.
 func (r *run) append(o op) {
@@ -436,8 +453,11 @@ func TestProperty(t *testing.T) {
 	}
 	end := time.Now().Add(cmp.Or(*timeFlag, slow.Size(time.Second/2, 2*time.Second)))
 	first := rand.Uint64() >> 16
-	for n := uint64(1); n <= 100 || time.Now().Before(end); n++ {
+	for n := uint64(1); n <= 100 || time.Now().Before(end) || (pacedRuns == 0 && n <= 2000); n++ {
 		playSeed(t, first+n)
+	}
+	if pacedRuns == 0 {
+		t.Error("no run has paced its publishers")
 	}
 }
 

@@ -1,0 +1,215 @@
+package fanout
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// PacingOwner is an Owner whose publishers can be slowed down, so that its member catches up.
+type PacingOwner interface {
+	Owner
+	// Publishers returns who should wait for the member now, or nil if nobody should.
+	Publishers() Publishers
+}
+
+// Publishers are the source of some members' entries. Values must be comparable, and equal for
+// the same source. Loop only.
+type Publishers interface {
+	// Published reports whether e is theirs.
+	Published(e *stream.Entry) bool
+	// Pace is called about every 10 ms while some of their members have fallen behind, and wait
+	// only for the loop. passedBytes is the stream.Entry.SizeBytes of their entries that such a
+	// member has passed since the last call, on average, whether it has selected them or not.
+	Pace(passedBytes int64)
+	// EndPace follows the last call of Pace.
+	EndPace()
+}
+
+const (
+	// probeInterval is longer than a turn, and short enough that a flood cannot fill much of the
+	// log before a member's score has reached unservedScore.
+	probeInterval = 10 * time.Millisecond
+	// A member's score rises with each probe that finds room in its socket, and falls with each
+	// other one. From unservedScore on, it counts as unserved. At minScore, it leaves its sample.
+	minScore      = -4
+	unservedScore = 3
+	maxScore      = 6
+	// These bound the work of one round of probes to about a turn.
+	sampleMembers = 16
+	maxSamples    = 64
+	// maxWeighed is how many entries a probe looks at. It estimates a longer range from those.
+	maxWeighed = 512
+)
+
+// pacer tells publishers to slow down for members that have fallen behind.
+//
+// Publishers wait for the writes to members that are up to date. One that has fallen behind costs
+// more to serve, and by itself slows nobody. So once many have, the publishers get faster and the
+// members slower, for good. But publishers must not wait for a peer that reads slowly.
+//
+// The socket tells the two apart. A slow peer or link keeps it full nearly all the time, whereas
+// it stands empty while its member waits for a turn. So the pacer probes sockets at regular times,
+// and calls a member unserved if its socket mostly has room. How much one write takes would not
+// tell, because that depends on the network.
+//
+// A sample of each source's members is enough, because they take turns. Members enter it when they
+// are served, and the probes alone remove them. So those that have stalled cost nothing, and no
+// other code has a count to keep. Owned by the loop.
+type pacer struct {
+	// Immutable after construction.
+	lp  *loop.Loop
+	log *stream.Log
+
+	samples map[Publishers]*sample
+	timer   loop.Timer // scheduled while there are samples
+}
+
+// sample is some members of the same publishers.
+type sample struct {
+	members     []probed
+	paces       bool  // EndPace is due
+	passedBytes int64 // for the next call of Pace
+}
+
+// probed is what the last probe saw of a member.
+type probed struct {
+	*Member
+	at    stream.Pos
+	score int
+}
+
+func (p *pacer) init(lp *loop.Loop, log *stream.Log) {
+	p.lp, p.log = lp, log
+	p.samples = map[Publishers]*sample{}
+	p.timer.Fire = p.probeAll
+}
+
+// offer adds a member that is being served to its sample, if it is far behind and there is room.
+func (p *pacer) offer(m *Member) {
+	isFar := m.selfPaced || (m.lag != nil && m.lag.queue.bytes > m.set.limits.SoftBytes)
+	if !isFar || m.sampled {
+		return
+	}
+	from := m.publishers()
+	if from == nil {
+		return
+	}
+	s := p.samples[from]
+	if s == nil && len(p.samples) < maxSamples {
+		s = new(sample)
+		p.samples[from] = s
+	}
+	if s == nil || len(s.members) == sampleMembers {
+		return
+	}
+	m.sampled = true
+	s.members = append(s.members, probed{Member: m, at: m.nextUnsent()})
+	p.schedule()
+}
+
+func (p *pacer) schedule() {
+	if len(p.samples) > 0 && !p.timer.Scheduled() {
+		p.lp.Schedule(&p.timer, p.lp.Now().Add(probeInterval))
+	}
+}
+
+func (p *pacer) probeAll() {
+	defer p.schedule()
+	for from, s := range p.samples {
+		p.probe(s, from)
+		if len(s.members) == 0 {
+			delete(p.samples, from)
+		}
+	}
+}
+
+// probe looks at each member of a sample, and reports to their publishers.
+func (p *pacer) probe(s *sample, from Publishers) {
+	var unserved, passedBytes int64
+	waitsNow := false
+	for i := range s.members {
+		m := &s.members[i]
+		if m.publishers() != from {
+			m.sampled = false
+			continue
+		}
+		at, hasRoom := m.nextUnsent(), m.hasRoom()
+		if m.score >= unservedScore {
+			unserved++
+			if !m.risksOverrun() {
+				passedBytes += p.weigh(from, m.at, at)
+			}
+			waitsNow = waitsNow || hasRoom
+		}
+		m.at = at
+		if hasRoom {
+			m.score = min(m.score+1, maxScore)
+		} else {
+			m.score--
+		}
+		m.sampled = m.score > minScore
+	}
+	s.members = slices.DeleteFunc(s.members, func(m probed) bool { return !m.sampled })
+	s.passedBytes += passedBytes / max(unserved, 1)
+	if waitsNow {
+		from.Pace(s.passedBytes)
+		s.passedBytes = 0
+	} else if s.paces {
+		from.EndPace()
+	}
+	s.paces = waitsNow
+}
+
+// weigh returns the size of the publishers' entries in [begin, end). An entry that has left the log
+// counts as one of theirs of average size, which errs in their favour.
+func (p *pacer) weigh(from Publishers, begin, end stream.Pos) (bytes int64) {
+	if oldest := p.log.Oldest(); begin < min(oldest, end) {
+		average := p.log.HeldBytes() / max(int64(p.log.Next()-oldest), 1)
+		bytes = int64(min(oldest, end)-begin) * average
+		begin = oldest
+	}
+	if begin >= end {
+		return bytes
+	}
+	step := (end - begin + maxWeighed - 1) / maxWeighed
+	for at := begin; at < end; at += step {
+		if e, err := p.log.At(at); err == nil && from.Published(e) {
+			bytes += int64(e.SizeBytes) * int64(min(step, end-at))
+		}
+	}
+	return bytes
+}
+
+// publishers returns who may have to wait for the member. That is nobody unless it was live and has
+// fallen behind since, so a replay or an old cursor slows nobody. Nor does a member that the log
+// has overtaken, which waiting cannot save.
+func (m *Member) publishers() Publishers {
+	lags := m.state == stateLive && m.records() > 0
+	readsLog := m.state == stateCatchUp && m.selfPaced && m.tasks == nil && m.cursor >= m.set.log.Oldest()
+	if owner, ok := m.owner.(PacingOwner); ok && (lags || readsLog) {
+		return owner.Publishers()
+	}
+	return nil
+}
+
+// nextUnsent returns the position of the next entry of a member that has fallen behind.
+func (m *Member) nextUnsent() stream.Pos {
+	if m.records() == 0 {
+		return m.cursor
+	}
+	q := &m.lag.queue
+	return q.runs[q.head].recs[0].entry.Pos()
+}
+
+// risksOverrun reports whether the member's progress makes no room for new entries. Its cursor
+// stands still until its queue is sent, and the log may be about to discard the entry there.
+func (m *Member) risksOverrun() bool {
+	oldest, next := m.set.log.Oldest(), m.set.log.Next()
+	return m.selfPaced && m.records() > 0 && m.cursor < oldest+(next-oldest)/8
+}
+
+// hasRoom reports whether the member's socket would take more now.
+func (m *Member) hasRoom() bool { return m.out.unsent == nil || loop.HasRoom(m.Sink()) }

@@ -1,0 +1,178 @@
+package fanout_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/simloop"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// publishers have published all but the session "foreign". They record their pace.
+type publishers struct {
+	isPaced     bool
+	calls       int
+	passedBytes int64
+}
+
+func (*publishers) Published(e *stream.Entry) bool { return e.Session != "foreign" }
+
+func (p *publishers) Pace(passedBytes int64) {
+	p.isPaced = true
+	p.calls++
+	p.passedBytes += passedBytes
+}
+
+func (p *publishers) EndPace() { p.isPaced = false }
+
+// waitFor gives a new connection a member for which the publishers wait.
+func (p *publishers) waitFor(c *simloop.Conn) {
+	c.Member.Close()
+	c.Member = c.Set.NewMember(&c.Out, pacingConn{c, p}, c.Member.Finite())
+}
+
+type pacingConn struct {
+	*simloop.Conn
+	from *publishers
+}
+
+func (c pacingConn) Publishers() fanout.Publishers { return c.from }
+
+// probe lets a loop be too busy for its sockets during so many probes.
+func probe(e *simloop.Engine, l *simloop.Loop, times int) {
+	for range times {
+		e.Clock.Advance(12 * time.Millisecond)
+		l.Turn(0)
+	}
+}
+
+// fallen is a crowd that has stopped reading the session s.
+type fallen struct {
+	*simloop.Engine
+	publishers
+	t *testing.T
+}
+
+const queuesAll, queuesFew = 8 << 20, 2000 // values of HardBytes
+
+func newFallen(t *testing.T, members int, hardBytes int64) *fallen {
+	limits := fanout.Limits{SoftBytes: 1000, HardBytes: hardBytes, WindowBytes: 1000, StallAfter: time.Minute}
+	f := &fallen{Engine: simloop.New(simloop.Config{Limits: limits, LogEntries: 16 << 10}), t: t}
+	f.join(members, fanout.Plan{})
+	return f
+}
+
+func (f *fallen) join(members int, plan fanout.Plan) {
+	for range members {
+		c := f.Connect("c", 0, 0, false)
+		f.waitFor(c)
+		c.Member.Subscribe(subscription(f.t, "a", "session:s"), plan, nil)
+	}
+	settle(f.t, f.Engine)
+}
+
+// publish appends an event with a frame of 100 bytes to each of the sessions, so many times.
+func (f *fallen) publish(times int, extraBytes int32, sessions ...string) {
+	for range times {
+		for _, name := range sessions {
+			ev := event(name, int64(f.Log.Next()))
+			e := ev.Entry()
+			e.SizeBytes += extraBytes
+			f.Buffers.Put(e, ev.Key())
+		}
+		f.Waker.Wake()
+		settle(f.t, f.Engine)
+	}
+}
+
+// read lets the connections take 50 frames in each round. Their sockets then stay full for some
+// probes, and have room for some more before they are served again.
+func (f *fallen) read(conns []*simloop.Conn, rounds, fullProbes, roomProbes int) {
+	for range rounds {
+		settle(f.t, f.Engine)
+		probe(f.Engine, f.Loops[0], fullProbes)
+		for _, c := range conns {
+			c.Socket.Room(5000)
+		}
+		probe(f.Engine, f.Loops[0], roomProbes)
+	}
+}
+
+// Covers FANOUT-11 and R425.
+func TestPublishersEarnWhatUnservedMembersPass(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		sessions   []string
+		extraBytes int32
+		eachFrame  int64
+	}{
+		{"all events", []string{"s"}, 0, 100},
+		{"a narrow filter", []string{"s", "a", "b", "c"}, 0, 400},
+		{"a ceiling", []string{"s"}, heavyBytes, 100 + heavyBytes},
+		{"others' events", []string{"s", "foreign"}, 0, 100},
+	} {
+		for _, hardBytes := range []int64{queuesAll, queuesFew} {
+			f := newFallen(t, 40, hardBytes)
+			f.publish(1000, c.extraBytes, c.sessions...)
+			f.read(f.Conns, 3, 0, 5)
+			before := f.passedBytes
+			f.read(f.Conns, 10, 1, 5) // as on a network, a socket is full for a round trip
+			got, want := f.passedBytes-before, 500*c.eachFrame
+			if !f.isPaced || got < want-c.eachFrame || got > want+c.eachFrame {
+				t.Errorf("%s, HardBytes %d: paced is %v, and %d bytes were passed, want %d", c.name, hardBytes, f.isPaced, got, want)
+			}
+			f.read(f.Conns, 10, 0, 5)
+			if f.isPaced || !f.Conns[0].Member.Live() {
+				t.Errorf("%s, HardBytes %d: the pace has not ended with the backlog", c.name, hardBytes)
+			}
+		}
+	}
+}
+
+// Covers FANOUT-11, R425 and R1804.
+func TestPublishersWaitOnlyForMembersThatWaitForTheLoop(t *testing.T) {
+	for _, hardBytes := range []int64{queuesAll, queuesFew} {
+		f := newFallen(t, 100, hardBytes)
+		f.publish(3000, 0, "s")
+		f.read(nil, 5, 5, 5)
+		f.read(f.Conns, 20, 3, 2)
+		if f.calls > 0 {
+			t.Errorf("HardBytes %d: stalled or slow members have paced %d times", hardBytes, f.calls)
+		}
+		f.read(f.Conns[99:], 5, 0, 5)
+		if !f.isPaced {
+			t.Errorf("HardBytes %d: the stalled members hide one that is unserved", hardBytes)
+		}
+		f.read(nil, 1, 1, 0)
+		if f.isPaced {
+			t.Errorf("HardBytes %d: the pace has outlasted a probe that found all sockets full", hardBytes)
+		}
+	}
+}
+
+func TestPublishersDoNotWaitForAReplay(t *testing.T) {
+	for _, plan := range []fanout.Plan{fromBuffers, fromLog} {
+		f := newFallen(t, 0, queuesFew)
+		f.publish(900, 0, "s")
+		f.join(3, plan)
+		f.read(f.Conns, 10, 0, 5)
+		if written := f.Conns[0].Socket.Written; f.calls > 0 || written != 9*5000 {
+			t.Errorf("a replay of %d bytes has paced %d times", written, f.calls)
+		}
+	}
+}
+
+func TestPaceAtTheEndOfTheLog(t *testing.T) {
+	f := newFallen(t, 1, 100_000)
+	f.publish(16<<10, 0, "s")
+	f.read(f.Conns, 5, 0, 5)
+	if !f.isPaced || f.passedBytes != 0 {
+		t.Errorf("the cursor stands near the end: paced is %v, with %d bytes", f.isPaced, f.passedBytes)
+	}
+	f.publish(2000, 0, "s")
+	f.read(f.Conns, 1, 0, 5)
+	if f.isPaced {
+		t.Error("publishers wait for a member that the log has overtaken")
+	}
+}
