@@ -19,6 +19,16 @@ func (k *socket) Account() *share.Account { return k.fleet.Kept.Account }
 // Account implements fanout.PayingOwner.
 func (st *eventStream) Account() *share.Account { return st.fleet.Kept.Account }
 
+// Publishers implements fanout.PacingOwner.
+func (k *socket) Publishers() fanout.Publishers {
+	return k.s.store.Publishers(k.w.Worker, k.grant, k.fleet)
+}
+
+// Publishers implements fanout.PacingOwner.
+func (st *eventStream) Publishers() fanout.Publishers {
+	return st.s.store.Publishers(st.s.worker(st.peer.Worker()).Worker, st.grant, st.fleet)
+}
+
 // refusalToKeep returns nil if the socket's subscriptions may grow by that many bytes (R1834).
 func (k *socket) refusalToKeep(bytes int64) *aep.ErrorFrame {
 	if k.fleet.Kept.Admits(k.peer.Member().SizeBytes() + bytes) {

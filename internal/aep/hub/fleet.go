@@ -39,6 +39,7 @@ type Fleet struct {
 	Streams       atomic.Int64  // live SSE streams
 	Subscriptions atomic.Int64  // of WebSockets
 	Open          atomic.Int64  // WebSockets
+	Paced         atomic.Bool   // its publishers wait for subscribers that have fallen behind
 	conflictAt    atomic.Uint64 // a stream.Pos: the last event that was not buffered because it reused an id
 	placed        atomic.Bool   // it counts towards max_fleets
 	use           atomic.Int32  // see NoteUse

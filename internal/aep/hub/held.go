@@ -11,19 +11,20 @@ type Held uint8
 
 // What fleets share.
 const (
-	HeldForEvents  Held = iota // the loops' time for matching
-	HeldForExports             // decoding, and the memory of exports
-	HeldForQueries             // lists, and pages of the history
-	HeldForRows                // the making of rows
-	HeldForHistory             // room in the log
-	HeldForBodies              // the memory of unfinished input
-	HeldForFilters             // the memory of filters and subscriptions
-	HeldForTables              // the memory of what the relay remembers, and may forget
-	HeldForState               // the memory of what it must not forget
+	HeldForEvents      Held = iota // the loops' time for matching
+	HeldForExports                 // decoding, and the memory of exports
+	HeldForQueries                 // lists, and pages of the history
+	HeldForRows                    // the making of rows
+	HeldForHistory                 // room in the log
+	HeldForBodies                  // the memory of unfinished input
+	HeldForFilters                 // the memory of filters and subscriptions
+	HeldForTables                  // the memory of what the relay remembers, and may forget
+	HeldForState                   // the memory of what it must not forget
+	HeldForSubscribers             // the loops' time for its subscribers that have fallen behind
 	heldKinds
 )
 
-var heldNames = [heldKinds]string{"events", "exports", "queries", "rows", "history", "bodies", "filters", "tables", "state"}
+var heldNames = [heldKinds]string{"events", "exports", "queries", "rows", "history", "bodies", "filters", "tables", "state", "subscribers"}
 
 // String returns the label of a metric.
 func (h Held) String() string { return heldNames[h] }
@@ -49,12 +50,17 @@ type heldCounts [heldKinds]struct{ times, millis, runMillis atomic.Int64 }
 
 // NoteHeld counts one wait, trim or refusal of the fleet. Any goroutine.
 func (f *Fleet) NoteHeld(why Held) {
+	f.NoteStillHeld(why)
+	f.held[why].times.Add(1)
+}
+
+// NoteStillHeld records that a wait of the fleet goes on. Any goroutine.
+func (f *Fleet) NoteStillHeld(why Held) {
 	c, now := &f.held[why], time.Now().UnixMilli()
 	if now-c.millis.Load() > why.pauseMillis() {
 		c.runMillis.Store(now)
 	}
 	c.millis.Store(now)
-	c.times.Add(1)
 }
 
 // HeldNoter returns a function that calls NoteHeld for a fleet's name, if it exists.

@@ -25,7 +25,7 @@ const (
 // admission is the store's flow control. It shares the event loops' time among the fleets that
 // publish, and keeps the queues of an overloaded relay short. Each fleet has an
 // [admissionWindow], whose size comes from [sizing]. Without a history, a fleet that publishes
-// alone needs no window. Any goroutine.
+// alone needs a window only while it has a [pace]. Any goroutine.
 type admission struct {
 	byFleet sync.Map // *admissionWindow by *hub.Fleet
 
@@ -63,6 +63,9 @@ func (a *admission) notePublisher(f *hub.Fleet) {
 // isShared reports whether several fleets count as publishing.
 func (a *admission) isShared() bool { return a.tick.Load() < a.sharedUntil.Load() }
 
+// publishesAlone reports whether f is the only fleet that counts as publishing.
+func (a *admission) publishesAlone(f *hub.Fleet) bool { return a.latest.Load() == f && !a.isShared() }
+
 func (a *admission) windowOf(f *hub.Fleet) *admissionWindow {
 	g, ok := a.byFleet.Load(f)
 	if !ok {
@@ -75,6 +78,9 @@ func (a *admission) windowOf(f *hub.Fleet) *admissionWindow {
 func (a *admission) resizeLocked(g *admissionWindow) {
 	shared := a.isShared()
 	g.size = a.sizing.window(shared)
+	if !shared && a.sizing.alone.Load() == 0 { // there is no history
+		g.size = pacedWindow
+	}
 	if shared && g.noisy {
 		// A noisy fleet (one that publishes far more than the others) needs a higher minimum
 		// for its admission window. Its events count against the window until they are written
@@ -90,7 +96,8 @@ func (s *Store) Submit(sub Submission) Progress {
 	a := &s.admission
 	a.notePublisher(sub.Fleet)
 	shared := a.isShared()
-	if (!shared && !s.Durable()) || a.stalled.Load() {
+	hasWindow := shared || s.Durable() || sub.Fleet.Paced.Load()
+	if !hasWindow || a.stalled.Load() {
 		return s.backend.Submit(sub)
 	}
 	g := a.windowOf(sub.Fleet)
@@ -106,14 +113,19 @@ func (s *Store) Submit(sub Submission) Progress {
 		a.detector.judgeLocked(g)
 	}
 	a.resizeLocked(g)
-	if g.busyLocked() {
+	if g.busyLocked() || len(g.paces) > 0 {
 		s.catchUpLocked(g)
 	}
 	admitted := g.admitLocked(&sub)
+	why := hub.HeldForEvents
+	if !g.paces.haveCredit() {
+		why = hub.HeldForSubscribers
+	}
 	g.mu.Unlock()
 	if admitted {
 		return s.backend.Submit(sub)
 	}
+	sub.Fleet.NoteHeld(why)
 	return s.hold(g, sub)
 }
 
@@ -121,7 +133,6 @@ func (s *Store) Submit(sub Submission) Progress {
 // limit of its own: the memory budgets for input and for OpenTelemetry exports bound it.
 func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 	a := &s.admission
-	sub.Fleet.NoteHeld(hub.HeldForEvents)
 	sub.MayWait = false
 	s.RequestCommit(sub.Worker)
 	h := &heldSubmission{Submission: sub, opened: sub.Fleet.BeginSessions(sub.Events)}
@@ -140,15 +151,15 @@ func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 }
 
 // catchUpLocked frees the room in a fleet's admission window that is taken by events which
-// every loop has matched against its subscriptions. If the window is still at least half full,
-// it wakes the loops that are behind: a loop is not woken for events that match none of its
+// every loop has matched against its subscriptions. If the window is still at least half full, or
+// out of credit, it wakes the loops that are behind: a loop is not woken for events that match none of its
 // subscriptions, so it may be asleep without having read them.
 func (s *Store) catchUpLocked(g *admissionWindow) {
 	if len(g.unmatched) == 0 {
 		return
 	}
 	g.matchedLocked(s.passedLocked(g))
-	if len(g.unmatched) == 0 || !g.busyLocked() {
+	if len(g.unmatched) == 0 || (!g.busyLocked() && g.paces.haveCredit()) {
 		return
 	}
 	s.wakeLoopsBehind(g.unmatched[len(g.unmatched)-1].before)
@@ -218,7 +229,7 @@ func (s *Store) releaseHeld() {
 		released := g.releaseLocked(a.stalled.Load())
 		if g.waiting.Len() == 0 {
 			delete(a.holding, g)
-		} else if len(g.unmatched) > 0 {
+		} else if len(g.unmatched) > 0 && !g.hasRoomLocked() {
 			waitsForLoops = true
 		}
 		g.mu.Unlock()
@@ -272,7 +283,8 @@ func (s *Store) tickAdmission() {
 		g.mu.Lock()
 		g.senders = nil
 		s.admission.detector.decayLocked(g)
-		if fleet.(*hub.Fleet).HasLeft() && g.recent == 0 { // the detector no longer counts it
+		g.tickPacesLocked(fleet.(*hub.Fleet))
+		if fleet.(*hub.Fleet).HasLeft() && g.recent == 0 && len(g.paces) == 0 { // the detector no longer counts it
 			s.admission.byFleet.Delete(fleet)
 		}
 		g.matchedLocked(s.passedLocked(g))

@@ -2,6 +2,7 @@ package store
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -22,6 +23,8 @@ const busyFraction = 0.6
 
 // bottleneckMeter finds the bottleneck of each second. Any goroutine.
 type bottleneckMeter struct {
+	paced atomic.Bool // in this second, a fleet has waited for its subscribers
+
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
 	since            time.Time
@@ -52,7 +55,7 @@ func (m *bottleneckMeter) endSecond(stalled bool) {
 	defer m.mu.Unlock()
 	now := time.Now()
 	held := m.holding > m.commits/2 // a single burst does not count
-	isBusy := m.work.Seconds() >= busyFraction*now.Sub(m.since).Seconds()
+	isBusy := m.paced.Swap(false) || m.work.Seconds() >= busyFraction*now.Sub(m.since).Seconds()
 	switch {
 	case stalled, held && !isBusy:
 		m.latest = LogBottleneck

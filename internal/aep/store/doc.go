@@ -48,7 +48,7 @@
 //		wait while any loop has half of the log still to read
 //		hub.Insert: update the session's summary, append to its buffer and to the log
 //
-// So ingest waits for the loops, but never for a consumer (R425).
+// So ingest waits for the loops, but never for a consumer to read (R425).
 //
 // # Overload
 //
@@ -56,7 +56,7 @@
 // on its events that are admitted but not yet matched against the subscriptions by every loop.
 // It keeps the backlog in the publishers' sockets, where it delays nobody else. window.go has
 // the rules, sizing.go explains the size, and noisy.go finds fleets that publish far more than
-// the others.
+// the others. pace.go slows a fleet down while the loops help its subscribers to catch up.
 //
 // # Group commit
 //

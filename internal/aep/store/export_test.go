@@ -11,3 +11,9 @@ func (s *Store) Window(shared bool) int { return s.admission.sizing.window(share
 
 // AgeLog does to the in-memory log what the upkeep does once all its entries are old.
 func (s *Store) AgeLog() { s.trimLog(s.hub.Events.Next()) }
+
+// FirstWorker returns the worker of the first loop.
+func (s *Store) FirstWorker() *Worker { return s.workers[0] }
+
+// TickAdmission ends a second of the admission windows.
+func (s *Store) TickAdmission() { s.tickAdmission() }

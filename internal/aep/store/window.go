@@ -62,7 +62,8 @@ type admissionWindow struct {
 	waiting   share.Queue[*heldSubmission]
 	recent    int64           // its events, halved each second
 	noisy     bool            // see noiseDetector
-	senders   map[any]*sender // of this second, while the window was busy
+	senders   map[any]*sender // of this second, while the window was busy or paced
+	paces     paces
 }
 
 // storedEvents records how much of a fleet's admission window is taken by some events that are
@@ -129,7 +130,7 @@ func (g *admissionWindow) hasRoomLocked() bool { return g.load[inWindow] < g.siz
 
 // admitLocked adds a submission to the load if it need not wait.
 func (g *admissionWindow) admitLocked(sub *Submission) bool {
-	if !g.busyLocked() && g.waiting.Len() == 0 {
+	if !g.busyLocked() && g.waiting.Len() == 0 && len(g.paces) == 0 {
 		g.load[inWindow] += sub.cost
 		return true
 	}
@@ -137,7 +138,10 @@ func (g *admissionWindow) admitLocked(sub *Submission) bool {
 	from.events += sub.cost
 	fits := func(r room) bool { return g.load[r]+sub.cost <= max(g.size/minReserve, minReserve) }
 	switch {
-	case g.hasRoomLocked() && g.waiting.Len() == 0:
+	case g.hasRoomLocked() && g.waiting.Len() == 0 && g.paces.haveCredit():
+		g.paces.pay(sub)
+		sub.room = inWindow
+	case g.hasRoomLocked() && from.events <= lightEvents && g.paces.borrow(sub):
 		sub.room = inWindow
 	case fits(awaitedReserve) && sub.isAwaited():
 		sub.room = awaitedReserve
@@ -190,9 +194,12 @@ func (g *admissionWindow) matchedLocked(reached stream.Pos) {
 
 // releaseLocked admits the submissions that now have room, or all of them.
 func (g *admissionWindow) releaseLocked(all bool) (released []*heldSubmission) {
-	for g.waiting.Len() > 0 && (all || g.hasRoomLocked()) {
+	for g.waiting.Len() > 0 && (all || (g.hasRoomLocked() && g.paces.haveCredit())) {
 		h := g.waiting.Pop()
-		h.extra = max(g.size/windowTurns-h.cost, 0)
+		g.paces.pay(&h.Submission)
+		if len(g.paces) == 0 { // a turn's events would not be paid for
+			h.extra = max(g.size/windowTurns-h.cost, 0)
+		}
 		g.load[inWindow] += h.cost + h.extra
 		released = append(released, h)
 	}

@@ -1,0 +1,147 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/entry"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+const (
+	// A paced fleet may publish 1/paceShare of what its subscribers pass.
+	paceShare = 2
+	// It begins with credit for 1/creditShare of the log's bytes, so that subscribers who wait only
+	// for a moment delay nothing.
+	creditShare = 32
+	// leastCreditBytes is the credit that it has after each second, whatever its subscribers do.
+	leastCreditBytes = 32 << 10
+	// A sender is light while its events of the current second cost at most lightEvents. That
+	// covers an agent that streams a reply.
+	lightEvents = 64
+	// pacedWindow is the window of a fleet that has one only because it is paced. Such a fleet may
+	// be half a log ahead of the loops, and a small window would stop it until they have caught up.
+	pacedWindow = 32 << 10
+)
+
+// pace slows a fleet down while some of its subscribers have fallen behind, and wait only for one
+// loop (R425). A submission needs some credit, and may then overdraw it. Credit comes in bursts, as
+// the subscribers get their turns, so light senders borrow instead of waiting. The reserves of the
+// fleet's window need neither.
+type pace struct {
+	loop     *Worker
+	credit   int64 // in bytes of the log
+	borrowed int64 // by light senders; new credit repays it first
+	most     int64 // bounds borrowed, and the credit that is saved up
+	isFresh  bool  // the loop has reported since the last tick
+}
+
+// paces has a fleet's pace for each loop that has one. Guarded by the mutex of its window.
+type paces []pace
+
+func (ps paces) haveCredit() bool {
+	return !slices.ContainsFunc(ps, func(p pace) bool { return p.credit <= 0 })
+}
+
+func (ps paces) pay(sub *Submission) {
+	for i := range ps {
+		ps[i].credit -= sub.logBytes()
+	}
+}
+
+// borrow reports whether the fleet is paced, and a light sender's submission may pass.
+func (ps paces) borrow(sub *Submission) bool {
+	if slices.ContainsFunc(ps, func(p pace) bool { return p.borrowed >= p.most }) {
+		return false
+	}
+	for i := range ps {
+		ps[i].borrowed += sub.logBytes()
+	}
+	return len(ps) > 0
+}
+
+func (p *pace) earn(bytes int64) {
+	repaid := min(p.borrowed, bytes)
+	p.borrowed -= repaid
+	// One large step counts in full, because the next may be a long time away.
+	p.credit = max(p.credit, min(p.credit, p.most)+bytes-repaid)
+	p.isFresh = true
+}
+
+// logBytes returns about what the events will count in the log.
+func (sub *Submission) logBytes() (bytes int64) {
+	for _, ev := range sub.Events {
+		bytes += int64(ev.SizeBytes()) + entry.OverheadBytes
+	}
+	return bytes
+}
+
+// tickPacesLocked runs once a second. It forgets the loops that have not reported, and forgives
+// what was overdrawn. So whatever a loop does, the fleet is never stopped.
+func (g *admissionWindow) tickPacesLocked(f *hub.Fleet) {
+	g.paces = slices.DeleteFunc(g.paces, func(p pace) bool { return !p.isFresh })
+	for i := range g.paces {
+		p := &g.paces[i]
+		p.isFresh = false
+		p.credit = max(p.credit, leastCreditBytes)
+	}
+	f.Paced.Store(len(g.paces) > 0)
+}
+
+// Publishers returns who waits for a subscriber on w's loop that has fallen behind, or nil. Nobody
+// waits for a reader of all fleets, because any of them may be the cause. A plain token is such a
+// reader, but counts for the default fleet while no other one publishes.
+func (s *Store) Publishers(w *Worker, g *auth.Grant, f *hub.Fleet) fanout.Publishers {
+	if g.AllFleets && !(g.IsPlain() && s.admission.publishesAlone(f)) {
+		return nil
+	}
+	return fleetPublishers{s, w, f}
+}
+
+// fleetPublishers implements fanout.Publishers for one fleet on one loop.
+type fleetPublishers struct {
+	s     *Store
+	loop  *Worker
+	fleet *hub.Fleet
+}
+
+func (p fleetPublishers) Published(e *stream.Entry) bool {
+	ev, key := entry.Unwrap(e.Event)
+	return ev != nil && key == p.fleet.Key
+}
+
+func (p fleetPublishers) Pace(passedBytes int64) {
+	p.update(func(ps paces) paces {
+		i := slices.IndexFunc(ps, p.owns)
+		if i < 0 {
+			_, capacity := p.s.hub.Events.Capacity()
+			i = len(ps)
+			ps = append(ps, pace{loop: p.loop, credit: capacity / creditShare, most: capacity / creditShare})
+		}
+		ps[i].earn(passedBytes / paceShare)
+		return ps
+	})
+}
+
+func (p fleetPublishers) EndPace() {
+	p.update(func(ps paces) paces { return slices.DeleteFunc(ps, p.owns) })
+}
+
+func (p fleetPublishers) owns(other pace) bool { return other.loop == p.loop }
+
+// update changes the fleet's paces, and resumes the submissions that may now pass.
+func (p fleetPublishers) update(change func(paces) paces) {
+	g := p.s.admission.windowOf(p.fleet)
+	g.mu.Lock()
+	waits := g.waiting.Len() > 0 && !g.paces.haveCredit()
+	g.paces = change(g.paces)
+	p.fleet.Paced.Store(len(g.paces) > 0)
+	g.mu.Unlock()
+	if waits {
+		p.fleet.NoteStillHeld(hub.HeldForSubscribers)
+		p.s.admission.bottleneck.paced.Store(true)
+		p.s.releaseHeld()
+	}
+}
