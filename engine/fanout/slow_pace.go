@@ -69,9 +69,8 @@ type pacer struct {
 
 // sample is some members of the same publishers.
 type sample struct {
-	members     []probed
-	paces       bool  // EndPace is due
-	passedBytes int64 // for the next call of Pace
+	members []probed
+	paces   bool // EndPace is due
 }
 
 // probed is what the last probe saw of a member.
@@ -153,10 +152,10 @@ func (p *pacer) probe(s *sample, from Publishers) {
 		m.sampled = m.score > minScore
 	}
 	s.members = slices.DeleteFunc(s.members, func(m probed) bool { return !m.sampled })
-	s.passedBytes += passedBytes / max(unserved, 1)
+	// A pace outlasts a moment in which all sockets are full, or a flood would gain from each.
+	waitsNow = waitsNow || (s.paces && unserved > 0)
 	if waitsNow {
-		from.Pace(s.passedBytes)
-		s.passedBytes = 0
+		from.Pace(passedBytes / unserved)
 	} else if s.paces {
 		from.EndPace()
 	}

@@ -144,9 +144,9 @@ func TestPublishersWaitOnlyForMembersThatWaitForTheLoop(t *testing.T) {
 		if !f.isPaced {
 			t.Errorf("HardBytes %d: the stalled members hide one that is unserved", hardBytes)
 		}
-		f.read(nil, 1, 1, 0)
+		f.read(nil, 1, 5, 0)
 		if f.isPaced {
-			t.Errorf("HardBytes %d: the pace has outlasted a probe that found all sockets full", hardBytes)
+			t.Errorf("HardBytes %d: the pace has outlasted five probes that found all sockets full", hardBytes)
 		}
 	}
 }
