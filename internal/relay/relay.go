@@ -25,9 +25,8 @@ import (
 )
 
 const (
-	// windowEntries and Config.WindowBytes bound the live window. Half of it is how
-	// far ingest may run ahead of a loop, the rest is for members that catch
-	// up.
+	// windowEntries and Config.WindowBytes bound the live window. Ingest may run ahead
+	// of a loop by at most half of it. The rest is for members that catch up.
 	windowEntries = 1 << 16
 
 	// jobWorkers exceeds a store's readers, so that slow reads cannot occupy every

@@ -45,7 +45,7 @@
 //	wake the loops, and tell the Submitter that its events are stored
 //
 //	to ingest an event: (ingest.go)
-//		wait while any loop has half of the log still to read
+//		wait while any loop has half of the log still to read, or an eighth if no window applies
 //		hub.Insert: update the session's summary, append to its buffer and to the log
 //
 // So ingest waits for the loops, but never for a consumer to read (R425).

@@ -37,6 +37,11 @@ func (s *Store) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key, stam
 func (s *Store) reserve(size int64) bool {
 	ahead := s.reserved.Add(size)
 	entries, bytes := s.hub.Events.Capacity()
+	if !s.Durable() && !s.admission.isShared() {
+		// No admission window limits this fleet, so in a flood even live subscribers are this far
+		// behind. At half of the log, a short pause would be enough for it to overtake them.
+		entries, bytes = entries/4, bytes/4
+	}
 	next, total := s.hub.Events.Next(), s.hub.Events.TotalBytes()
 	fits := func(at stream.Pos, passed int64) bool {
 		return int64(next-at) < int64(entries/2) && total-passed+ahead <= max(bytes/2, size)

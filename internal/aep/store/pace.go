@@ -15,14 +15,14 @@ const (
 	paceShare = 2
 	// It begins with credit for 1/creditShare of the log's bytes, so that subscribers who wait only
 	// for a moment delay nothing.
-	creditShare = 32
+	creditShare = 64
 	// leastCreditBytes is the credit that it has after each second, whatever its subscribers do.
 	leastCreditBytes = 32 << 10
 	// A sender is light while its events of the current second cost at most lightEvents. That
 	// covers an agent that streams a reply.
 	lightEvents = 64
 	// pacedWindow is the window of a fleet that has one only because it is paced. Such a fleet may
-	// be half a log ahead of the loops, and a small window would stop it until they have caught up.
+	// be far ahead of the loops, and a small window would stop it until they have caught up.
 	pacedWindow = 32 << 10
 )
 

@@ -6,13 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/testrig/aeptest"
 )
 
-const firstCreditBytes, pacedEventBytes = 2 << 20, 100 << 10
+const firstCreditBytes, pacedEventBytes = 1 << 20, 100 << 10
 
 // moment is enough for many commits.
 const moment = 20 * time.Millisecond
@@ -145,3 +147,22 @@ func wantPaced(r *aeptest.Rig, name string) {
 		}
 	}
 }
+
+// Covers STORE-2.
+func TestAFleetWithoutAWindowLeadsTheLoopsByAnEighthOfTheLog(t *testing.T) {
+	r := aeptest.NewRig(t, 1<<30)
+	r.Socket()
+	fleet := r.Hub.Find(auth.DefaultFleet)
+	entries, _ := r.Hub.Events.Capacity()
+	var stored storedCount
+	for _, text := range burst("s", entries/4) {
+		r.Store.SubmitOne(store.Submission{Worker: r.Store.FirstWorker(), Fleet: fleet, From: &stored}, aeptest.Parsed(t, text))
+	}
+	if int(stored) != entries/8 {
+		t.Errorf("%d events were stored before the loop ran, want %d", stored, entries/8)
+	}
+}
+
+type storedCount int
+
+func (n *storedCount) OnStored(*aep.Event, error) { *n++ }
