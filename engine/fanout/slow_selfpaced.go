@@ -121,7 +121,10 @@ func (m *Member) queueEntry(e *stream.Entry, i int) bool {
 	default:
 		r := m.ownRecord(e, m.subs[i], len(e.Frame(m.subs[i].Form)))
 		r.sub = uint16(i)
-		r = m.set.slow.standIns.forQueue(m.subs[i], r)
+		// Such members come one after another, and so may not find each other's stand-ins.
+		if r.isHeavy() {
+			r = m.set.slow.standIns.forQueue(m.subs[i], r)
+		}
 		m.lag.queue.push([]Record{r}, int64(r.size), nil)
 	}
 	return true

@@ -13,7 +13,7 @@ import (
 // entry alive. Under a ceiling, a frame of 300 bytes can come from an event of megabytes. So a
 // record that has to wait gets a stand-in for such an entry.
 //
-// A queued record also gets one if its frame is not the entry's base frame. An entry drops such
+// A group's queued record also gets one if its frame is not the base frame. An entry drops such
 // frames when it leaves the log, and each member would then build them again. The queue holds
 // the frame instead of the entry, so that takes no more memory than it counts.
 //
