@@ -101,12 +101,17 @@ func (p *pacer) offer(m *Member) {
 		s = new(sample)
 		p.samples[from] = s
 	}
-	if s == nil || len(s.members) == sampleMembers {
+	if s == nil || !s.hasPlaceFor(m) {
 		return
 	}
 	m.sampled = true
 	s.members = append(s.members, probed{Member: m, at: m.nextUnsent()})
 	p.schedule()
+}
+
+// hasPlaceFor keeps some places for members that are slower than the others, and risk an overrun.
+func (s *sample) hasPlaceFor(m *Member) bool {
+	return len(s.members) < sampleMembers || (len(s.members) < 2*sampleMembers && m.risksOverrun())
 }
 
 func (p *pacer) schedule() {
@@ -125,9 +130,17 @@ func (p *pacer) probeAll() {
 	}
 }
 
+// passed sums up how far some members have got since the last probe.
+type passed struct{ members, bytes int64 }
+
+func (p *passed) add(bytes int64) {
+	p.members++
+	p.bytes += bytes
+}
+
 // probe looks at each member of a sample, and reports to their publishers.
 func (p *pacer) probe(s *sample, from Publishers) {
-	var unserved, passedBytes int64
+	var unserved, atRisk passed
 	waitsNow := false
 	for i := range s.members {
 		m := &s.members[i]
@@ -137,9 +150,13 @@ func (p *pacer) probe(s *sample, from Publishers) {
 		}
 		at, hasRoom := m.nextUnsent(), m.hasRoom()
 		if m.score >= unservedScore {
-			unserved++
-			if !m.risksOverrun() {
-				passedBytes += p.weigh(from, m.at, at)
+			switch {
+			case !m.risksOverrun():
+				unserved.add(p.weigh(from, m.at, at))
+			case m.records() > 0:
+				atRisk.add(0) // its cursor stands still until its queue is sent
+			default:
+				atRisk.add(p.weigh(from, m.at, at))
 			}
 			waitsNow = waitsNow || hasRoom
 		}
@@ -152,10 +169,13 @@ func (p *pacer) probe(s *sample, from Publishers) {
 		m.sampled = m.score > minScore
 	}
 	s.members = slices.DeleteFunc(s.members, func(m probed) bool { return !m.sampled })
+	if atRisk.members > 0 { // they alone set the pace
+		unserved = atRisk
+	}
 	// A pace outlasts a moment in which all sockets are full, or a flood would gain from each.
-	waitsNow = waitsNow || (s.paces && unserved > 0)
+	waitsNow = waitsNow || (s.paces && unserved.members > 0)
 	if waitsNow {
-		from.Pace(passedBytes / unserved)
+		from.Pace(unserved.bytes / unserved.members)
 	} else if s.paces {
 		from.EndPace()
 	}
@@ -203,11 +223,15 @@ func (m *Member) nextUnsent() stream.Pos {
 	return q.runs[q.head].recs[0].entry.Pos()
 }
 
-// risksOverrun reports whether the member's progress makes no room for new entries. Its cursor
-// stands still until its queue is sent, and the log may be about to discard the entry there.
+// risksOverrun reports whether the log is about to discard the entry at the member's cursor.
 func (m *Member) risksOverrun() bool {
-	oldest, next := m.set.log.Oldest(), m.set.log.Next()
-	return m.selfPaced && m.records() > 0 && m.cursor < oldest+(next-oldest)/8
+	log := m.set.log
+	oldest, next := log.Oldest(), log.Next()
+	if !m.selfPaced || m.cursor >= oldest+(next-oldest)/8 {
+		return false
+	}
+	entries, bytes := log.Capacity()
+	return int(next-oldest) > entries/8*7 || log.HeldBytes() > bytes/8*7
 }
 
 // hasRoom reports whether the member's socket would take more now.

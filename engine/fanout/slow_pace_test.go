@@ -176,3 +176,21 @@ func TestPaceAtTheEndOfTheLog(t *testing.T) {
 		t.Error("publishers wait for a member that the log has overtaken")
 	}
 }
+
+func TestAMemberThatRisksAnOverrunSetsThePace(t *testing.T) {
+	f := newFallen(t, 1, 100_000)
+	f.publish(10_000, 0, "s")
+	f.read(f.Conns, 3, 0, 5)
+	if f.passedBytes == 0 {
+		t.Error("the start of a log that is not full counts as its end")
+	}
+	f.join(30, fanout.Plan{})
+	f.publish(6000, 0, "s")
+	f.read(f.Conns[1:], 5, 0, 5) // they fill the sample
+	f.read(f.Conns, 3, 0, 5)
+	before := f.passedBytes
+	f.read(f.Conns, 3, 0, 5)
+	if !f.isPaced || f.passedBytes != before {
+		t.Errorf("paced is %v, and the quicker members have earned %d bytes", f.isPaced, f.passedBytes-before)
+	}
+}
