@@ -112,6 +112,5 @@ func (s *Surface) noteDisconnect(p *serve.Peer, kind, why string) {
 // disconnected their clients. Any goroutine.
 func (s *Surface) DroppedBytes() int64 { return s.dropped.Load() }
 
-// Ready reports whether ingest would succeed now: the log has room. Any
-// goroutine.
-func (s *Surface) Ready() bool { return s.store.HasRoom() }
+// Ready reports whether the loops keep up with ingest. Any goroutine.
+func (s *Surface) Ready() bool { return s.store.LoopsKeepUp() }

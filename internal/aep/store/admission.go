@@ -226,6 +226,9 @@ func (s *Store) releaseHeld() {
 		g.mu.Lock()
 		a.resizeLocked(g)
 		s.catchUpLocked(g)
+		if s.IsShut() {
+			g.paces = nil
+		}
 		released := g.releaseLocked(a.stalled.Load())
 		if g.waiting.Len() == 0 {
 			delete(a.holding, g)
@@ -275,7 +278,7 @@ func (s *Store) endTurn(h *heldSubmission) {
 // from each sender, and halves each fleet's count of recent events, by which unusually busy
 // fleets are detected. It then resumes the waiting submissions for which there is room.
 func (s *Store) tickAdmission() {
-	s.admission.tick.Add(1)
+	tick := s.admission.tick.Add(1)
 	s.admission.stalled.Store(s.stalledFor() >= stallLimit)
 	s.admission.bottleneck.endSecond(s.admission.stalled.Load())
 	s.admission.byFleet.Range(func(fleet, value any) bool {
@@ -283,7 +286,7 @@ func (s *Store) tickAdmission() {
 		g.mu.Lock()
 		g.senders = nil
 		s.admission.detector.decayLocked(g)
-		g.tickPacesLocked(fleet.(*hub.Fleet))
+		g.tickPacesLocked(fleet.(*hub.Fleet), tick)
 		if fleet.(*hub.Fleet).HasLeft() && g.recent == 0 && len(g.paces) == 0 { // the detector no longer counts it
 			s.admission.byFleet.Delete(fleet)
 		}

@@ -30,21 +30,26 @@ func (s *Store) ingestKeyed(f *hub.Fleet, e *stream.Entry, key session.Key, stam
 
 // reserve reserves size bytes in the in-memory log, and reports whether they fit. The log is a
 // ring buffer, so an append must not overwrite entries that a loop has not read: ingest waits
-// for the loops, never the reverse. Unread entries may fill only half of the log, which leaves
+// for the loops, never the reverse. Unread entries fill at most half of the log, which leaves
 // the other half to subscribers that are catching up. Reservations of concurrent calls count
 // too. An event of any size fits once all loops have read everything. After a success, the
 // caller subtracts size from s.reserved when it has appended.
 func (s *Store) reserve(size int64) bool {
-	ahead := s.reserved.Add(size)
-	entries, bytes := s.hub.Events.Capacity()
 	if !s.Durable() && !s.admission.isShared() {
 		// No admission window limits this fleet, so in a flood even live subscribers are this far
 		// behind. At half of the log, a short pause would be enough for it to overtake them.
-		entries, bytes = entries/4, bytes/4
+		return s.reserveWithin(size, 8)
 	}
+	return s.reserveWithin(size, 2)
+}
+
+// reserveWithin is reserve for unread entries that may fill 1/parts of the log.
+func (s *Store) reserveWithin(size, parts int64) bool {
+	ahead := s.reserved.Add(size)
+	entries, bytes := s.hub.Events.Capacity()
 	next, total := s.hub.Events.Next(), s.hub.Events.TotalBytes()
 	fits := func(at stream.Pos, passed int64) bool {
-		return int64(next-at) < int64(entries/2) && total-passed+ahead <= max(bytes/2, size)
+		return int64(next-at) < max(int64(entries)/parts, 1) && total-passed+ahead <= max(bytes/parts, size)
 	}
 	// Loops only move forward, so their positions from an earlier call are a safe lower bound.
 	// That is usually enough, and saves asking each loop.
@@ -81,6 +86,9 @@ func (s *Store) HasRoom() bool {
 	s.reserved.Add(-entry.OverheadBytes)
 	return true
 }
+
+// LoopsKeepUp reports whether every loop has less than half of the log to read. Any goroutine.
+func (s *Store) LoopsKeepUp() bool { return s.reserveWithin(0, 2) }
 
 // Wake wakes the loops that may have a match for the new events. Any goroutine,
 // after ingest.

@@ -18,6 +18,8 @@ const (
 	creditShare = 64
 	// leastCreditBytes is the credit that it has after each second, whatever its subscribers do.
 	leastCreditBytes = 32 << 10
+	// Once in overdueTicks seconds, all that waits may pass, well before a client would give up.
+	overdueTicks = 4
 	// A sender is light while its events of the current second cost at most lightEvents. That
 	// covers an agent that streams a reply.
 	lightEvents = 64
@@ -29,7 +31,7 @@ const (
 // pace slows a fleet down while some of its subscribers have fallen behind, and wait only for one
 // loop (R425). A submission needs some credit, and may then overdraw it. Credit comes in bursts, as
 // the subscribers get their turns, so light senders borrow instead of waiting. The reserves of the
-// fleet's window need neither.
+// fleet's window pay too, but never wait for credit.
 type pace struct {
 	loop     *Worker
 	credit   int64 // in bytes of the log
@@ -51,15 +53,40 @@ func (ps paces) pay(sub *Submission) {
 	}
 }
 
-// borrow reports whether the fleet is paced, and a light sender's submission may pass.
-func (ps paces) borrow(sub *Submission) bool {
-	if slices.ContainsFunc(ps, func(p pace) bool { return p.borrowed >= p.most }) {
-		return false
-	}
+// lend reports whether the fleet is paced, and a light submission may pass.
+func (ps paces) lend() bool {
+	return len(ps) > 0 && !slices.ContainsFunc(ps, func(p pace) bool { return p.borrowed >= p.most })
+}
+
+func (ps paces) borrow(sub *Submission) {
 	for i := range ps {
 		ps[i].borrowed += sub.logBytes()
 	}
-	return len(ps) > 0
+}
+
+// isLight reports whether a submission may borrow. A request is judged by itself, because many
+// programs can share its grant.
+func (sub *Submission) isLight(from *sender) bool {
+	return from.events <= lightEvents || (!sub.Pipelined && sub.cost <= quietEvents)
+}
+
+// paceReleasesLocked reports whether the paces let the first waiting submission pass. Once light
+// ones have had to queue, the whole queue moves as their loans are repaid.
+func (g *admissionWindow) paceReleasesLocked() bool {
+	return g.paces.haveCredit() || g.overdue > 0 || (g.lightWaiting > 0 && g.paces.lend())
+}
+
+// payReleasedLocked charges the paces for a submission that has left the queue.
+func (g *admissionWindow) payReleasedLocked(h *heldSubmission) {
+	g.overdue = max(g.overdue-1, 0)
+	if h.wasLight {
+		g.lightWaiting--
+	}
+	if h.wasLight && g.paces.lend() {
+		g.paces.borrow(&h.Submission)
+	} else {
+		g.paces.pay(&h.Submission)
+	}
 }
 
 func (p *pace) earn(bytes int64) {
@@ -80,7 +107,10 @@ func (sub *Submission) logBytes() (bytes int64) {
 
 // tickPacesLocked runs once a second. It forgets the loops that have not reported, and forgives
 // what was overdrawn. So whatever a loop does, the fleet is never stopped.
-func (g *admissionWindow) tickPacesLocked(f *hub.Fleet) {
+func (g *admissionWindow) tickPacesLocked(f *hub.Fleet, tick int64) {
+	if tick%overdueTicks == 0 {
+		g.overdue = g.waiting.Len()
+	}
 	g.paces = slices.DeleteFunc(g.paces, func(p pace) bool { return !p.isFresh })
 	for i := range g.paces {
 		p := &g.paces[i]

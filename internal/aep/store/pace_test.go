@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -161,8 +162,62 @@ func TestAFleetWithoutAWindowLeadsTheLoopsByAnEighthOfTheLog(t *testing.T) {
 	if int(stored) != entries/8 {
 		t.Errorf("%d events were stored before the loop ran, want %d", stored, entries/8)
 	}
+	if !r.Surface.Ready() {
+		t.Error("that lead makes the relay unready")
+	}
 }
 
 type storedCount int
 
 func (n *storedCount) OnStored(*aep.Event, error) { *n++ }
+
+// Covers R425.
+func TestRequestsOfAPacedFleetWaitBriefly(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		blue, _ := pacedFlood(r)
+		var batches []*aeptest.Wire
+		for i := range 10 {
+			batches = append(batches, r.StartPost("blue", burst(fmt.Sprint("p", i), 100)...))
+		}
+		batches[0].WantSilence()
+		r.StartPost("blue", burst("hook", 1)...).WantSoon(" 202 ")
+		for range 8 {
+			blue.Pace(0)
+			r.Store.TickAdmission()
+			r.Elapse(moment)
+		}
+		for _, w := range batches {
+			w.WantSoon(" 202 ")
+		}
+		last := r.StartPost("blue", burst("last", 100)...)
+		r.Store.Shut()
+		blue.Pace(0)
+		last.WantSoon("HTTP/1.1 ")
+	})
+}
+
+// Covers R425 and R1802.
+func TestManyLightSendersOfAPacedFleetTakeTurns(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		r.JoinAs("blue")
+		fleet, w := r.Hub.Find("blue"), r.Store.FirstWorker()
+		blue := r.Store.Publishers(w, &auth.Grant{}, fleet)
+		var sent, stored [100]storedCount
+		for round := range 60 {
+			blue.Pace(40 << 10)
+			for i := range sent {
+				if sent[i] == stored[i] {
+					sent[i]++
+					sub := store.Submission{Worker: w, Fleet: fleet, From: &stored[i], Sender: i, Pipelined: true}
+					r.Store.SubmitOne(sub, aeptest.Parsed(t, aeptest.Notice(round*len(sent)+i, 1000)))
+				}
+			}
+			r.Elapse(moment)
+		}
+		if least, most := slices.Min(stored[:]), slices.Max(stored[:]); most-least > 3 || most > 40 {
+			t.Errorf("the senders have stored between %d and %d events", least, most)
+		}
+		blue.EndPace()
+		r.Settle()
+	})
+}

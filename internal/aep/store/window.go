@@ -63,7 +63,11 @@ type admissionWindow struct {
 	recent    int64           // its events, halved each second
 	noisy     bool            // see noiseDetector
 	senders   map[any]*sender // of this second, while the window was busy or paced
-	paces     paces
+
+	// Guarded by mu; see pace.go.
+	paces        paces
+	lightWaiting int // how many of waiting were light
+	overdue      int // how many of waiting need no credit
 }
 
 // storedEvents records how much of a fleet's admission window is taken by some events that are
@@ -89,8 +93,9 @@ type sender struct {
 // heldSubmission waits for room in a window.
 type heldSubmission struct {
 	Submission
-	opened []string // see hub.Fleet.BeginSessions
-	extra  int      // room reserved for the sender's next events when it is released
+	opened   []string // see hub.Fleet.BeginSessions
+	extra    int      // room reserved for the sender's next events when it is released
+	wasLight bool
 }
 
 // senderTurn is room in an admission window that is reserved for a sender whose wait has just
@@ -141,11 +146,14 @@ func (g *admissionWindow) admitLocked(sub *Submission) bool {
 	case g.hasRoomLocked() && g.waiting.Len() == 0 && g.paces.haveCredit():
 		g.paces.pay(sub)
 		sub.room = inWindow
-	case g.hasRoomLocked() && from.events <= lightEvents && g.paces.borrow(sub):
+	case g.hasRoomLocked() && sub.isLight(from) && g.lightWaiting == 0 && g.paces.lend():
+		g.paces.borrow(sub)
 		sub.room = inWindow
 	case fits(awaitedReserve) && sub.isAwaited():
+		g.paces.pay(sub)
 		sub.room = awaitedReserve
 	case fits(quietReserve) && from.events <= quietEvents:
+		g.paces.pay(sub)
 		sub.room = quietReserve
 	default:
 		return false
@@ -168,7 +176,12 @@ func (g *admissionWindow) senderLocked(key any) *sender {
 // holdLocked queues a submission that admitLocked has not taken. The sender that has sent
 // most goes last.
 func (g *admissionWindow) holdLocked(h *heldSubmission) {
-	g.waiting.Push(&g.senderLocked(h.Sender).Flow, int64(h.cost), h)
+	from := g.senderLocked(h.Sender)
+	g.waiting.Push(&from.Flow, int64(h.cost), h)
+	h.wasLight = h.isLight(from)
+	if h.wasLight {
+		g.lightWaiting++
+	}
 }
 
 // storedLocked notes that admitted events are before a position of the log, or have failed.
@@ -194,9 +207,9 @@ func (g *admissionWindow) matchedLocked(reached stream.Pos) {
 
 // releaseLocked admits the submissions that now have room, or all of them.
 func (g *admissionWindow) releaseLocked(all bool) (released []*heldSubmission) {
-	for g.waiting.Len() > 0 && (all || (g.hasRoomLocked() && g.paces.haveCredit())) {
+	for g.waiting.Len() > 0 && (all || (g.hasRoomLocked() && g.paceReleasesLocked())) {
 		h := g.waiting.Pop()
-		g.paces.pay(&h.Submission)
+		g.payReleasedLocked(h)
 		if len(g.paces) == 0 { // a turn's events would not be paid for
 			h.extra = max(g.size/windowTurns-h.cost, 0)
 		}
