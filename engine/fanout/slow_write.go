@@ -41,6 +41,24 @@ func (m *Member) Writable() {
 	}
 }
 
+// writeAlong tries the socket of a member that lags slightly, when it has queued a flood's batch.
+// The notice that a socket has room can come many batches late on a busy loop, and each member
+// that waits for one makes the flood faster. Writable still follows, and does the rest.
+func (m *Member) writeAlong(b *Batch) {
+	lim := &m.set.limits
+	if m.state != stateLive || m.mirror != mirrorNone || b.size < lim.BatchBytes/2 {
+		return
+	}
+	if m.lag.shed > 0 || m.QueuedBytes() > lim.SoftBytes || !m.hasRoom() {
+		return
+	}
+	for range 2 { // more than was queued, so that the member gains
+		if m.out.Flush() && !m.out.dead && m.records() > 0 {
+			m.sendPiece(m.set.slow.maxPieceBytes)
+		}
+	}
+}
+
 // sendPiece writes about maxBytes from the head of the queue.
 func (m *Member) sendPiece(maxBytes int) {
 	if o, ok := m.owner.(EarlyShedOwner); ok && o.WantsShedEarly() {

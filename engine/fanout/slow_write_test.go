@@ -139,3 +139,20 @@ func TestPiecesThatAreTakenInPartArriveWhole(t *testing.T) {
 		}
 	}
 }
+
+func TestInAFloodASlightLagEndsWithoutANoticeOfRoom(t *testing.T) {
+	e, conns := laggards(t, fanout.Limits{}, 2, 300)
+	reads, stalled := conns[0], conns[1]
+	reads.Socket.Room(simloop.Unlimited)
+	writes := stalled.Socket.Writes
+	for range 3 {
+		burst(e, 200, 500)
+		e.Loops[0].Turn(0) // without polling the sockets
+	}
+	if got := reads.Socket.Written; got != 900*500 {
+		t.Errorf("%d of %d bytes were written", got, 900*500)
+	}
+	if n := stalled.Socket.Writes - writes; n > 0 {
+		t.Errorf("a full socket got %d writes", n)
+	}
+}
