@@ -78,11 +78,13 @@ func (g *admissionWindow) paceReleasesLocked() bool {
 
 // payReleasedLocked charges the paces for a submission that has left the queue.
 func (g *admissionWindow) payReleasedLocked(h *heldSubmission) {
+	// A heavy one that passes for a light one's sake borrows too, or any number of them would pass.
+	isOnLoan := g.overdue == 0 && !g.paces.haveCredit()
 	g.overdue = max(g.overdue-1, 0)
 	if h.wasLight {
 		g.lightWaiting--
 	}
-	if h.wasLight && g.paces.lend() {
+	if (h.wasLight || isOnLoan) && g.paces.lend() {
 		g.paces.borrow(&h.Submission)
 	} else {
 		g.paces.pay(&h.Submission)

@@ -221,3 +221,32 @@ func TestManyLightSendersOfAPacedFleetTakeTurns(t *testing.T) {
 		r.Settle()
 	})
 }
+
+// Covers R425.
+func TestBatchesDoNotEscapeAPaceAheadOfSmallRequests(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		r.JoinAs("blue")
+		fleet, w := r.Hub.Find("blue"), r.Store.FirstWorker()
+		blue := r.Store.Publishers(w, &auth.Grant{}, fleet)
+		seq := 0
+		post := func(count, size int) {
+			for range count {
+				seq++
+				sub := store.Submission{Worker: w, Fleet: fleet, From: new(storedCount), Sender: "one grant"}
+				r.Store.SubmitOne(sub, aeptest.Parsed(t, aeptest.Notice(seq, size)))
+				r.Elapse(time.Millisecond)
+			}
+		}
+		blue.Pace(0)
+		post(40, pacedEventBytes)
+		post(120, 10<<10) // more than may be borrowed
+		before := r.Hub.Events.TotalBytes()
+		blue.Pace(2 * pacedEventBytes)
+		r.Elapse(moment)
+		if got := r.Hub.Events.TotalBytes() - before; got == 0 || got > 3*pacedEventBytes {
+			t.Errorf("%d bytes were published for a credit of %d", got, pacedEventBytes)
+		}
+		blue.EndPace()
+		r.Settle()
+	})
+}
