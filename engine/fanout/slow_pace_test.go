@@ -194,3 +194,28 @@ func TestAMemberThatRisksAnOverrunSetsThePace(t *testing.T) {
 		t.Errorf("paced is %v, and the quicker members have earned %d bytes", f.isPaced, f.passedBytes-before)
 	}
 }
+
+func TestPublishersDoNotWaitForASelfPacedMembersReplay(t *testing.T) {
+	f := newFallen(t, 1, queuesFew)
+	f.publish(900, 0, "s")
+	f.read(f.Conns, 3, 0, 5)
+	wasPaced := f.isPaced
+	f.Conns[0].Member.Subscribe(subscription(t, "b", "all"), fromBuffers, nil)
+	f.read(f.Conns, 20, 0, 5)
+	if replays := f.Conns[0].Member.Replaying(); !wasPaced || !replays || f.isPaced {
+		t.Errorf("paced before: %v; replays: %v; paced now: %v", wasPaced, replays, f.isPaced)
+	}
+}
+
+func TestReplaysDoNotThinOutTheTurnsOfASelfPacedMember(t *testing.T) {
+	f := newFallen(t, 1, queuesFew)
+	f.publish(3000, 0, "s")
+	a := &archived{t: t, Engine: f.Engine}
+	a.crowd(1000, nil, new(endless))
+	c := f.Conns[0]
+	c.Socket.Room(simloop.Unlimited)
+	a.turns(100)
+	if !c.Member.Live() {
+		t.Errorf("it has got %d of 300,000 bytes", c.Socket.Written)
+	}
+}

@@ -250,3 +250,27 @@ func TestBatchesDoNotEscapeAPaceAheadOfSmallRequests(t *testing.T) {
 		r.Settle()
 	})
 }
+
+// Covers R425.
+func TestNobodyWaitsForAnObserverOfAllFleets(t *testing.T) {
+	r := aeptest.NewRig(t, 1<<30)
+	r.Publish("a0")
+	observer := &auth.Grant{AllFleets: true, May: auth.Observe}
+	if r.Store.Publishers(r.Store.FirstWorker(), observer, r.Hub.Find(auth.DefaultFleet)) != nil {
+		t.Error("the default fleet waits for it")
+	}
+}
+
+// Covers R425.
+func TestAPacedFleetEarnsOnlyFromItsOwnEvents(t *testing.T) {
+	r := aeptest.NewRightsRig(t)
+	r.JoinAs("blue")
+	r.JoinAs("red")
+	blue := r.Store.Publishers(r.Store.FirstWorker(), &auth.Grant{}, r.Hub.Find("blue"))
+	for name, want := range map[string]bool{"blue": true, "red": false} {
+		e := r.Hub.Find(name).Key.Entry(aeptest.Parsed(t, aeptest.Routine(0)))
+		if got := blue.Published(e); got != want {
+			t.Errorf("an event of %s counts for blue: %v", name, got)
+		}
+	}
+}
