@@ -48,8 +48,12 @@ func (ps paces) haveCredit() bool {
 }
 
 func (ps paces) pay(sub *Submission) {
+	if len(ps) == 0 {
+		return
+	}
+	bytes := sub.logBytes()
 	for i := range ps {
-		ps[i].credit -= sub.logBytes()
+		ps[i].credit -= bytes
 	}
 }
 
@@ -59,8 +63,9 @@ func (ps paces) lend() bool {
 }
 
 func (ps paces) borrow(sub *Submission) {
+	bytes := sub.logBytes()
 	for i := range ps {
-		ps[i].borrowed += sub.logBytes()
+		ps[i].borrowed += bytes
 	}
 }
 
