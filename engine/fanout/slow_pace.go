@@ -207,7 +207,7 @@ func (p *pacer) weigh(from Publishers, begin, end stream.Pos) (bytes int64) {
 // has overtaken, which waiting cannot save.
 func (m *Member) publishers() Publishers {
 	lags := m.state == stateLive && m.records() > 0
-	readsLog := m.state == stateCatchUp && m.selfPaced && m.tasks == nil && m.cursor >= m.set.log.Oldest()
+	readsLog := m.state == stateCatchUp && m.selfPaced && m.cursor >= m.set.log.Oldest()
 	if owner, ok := m.owner.(PacingOwner); ok && (lags || readsLog) {
 		return owner.Publishers()
 	}
