@@ -152,8 +152,8 @@ func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 
 // catchUpLocked frees the room in a fleet's admission window that is taken by events which
 // every loop has matched against its subscriptions. If the window is still at least half full, or
-// out of credit, it wakes the loops that are behind: a loop is not woken for events that match none of its
-// subscriptions, so it may be asleep without having read them.
+// out of credit, it wakes the loops that are behind: a loop is not woken for events that match
+// none of its subscriptions, so it may be asleep without having read them.
 func (s *Store) catchUpLocked(g *admissionWindow) {
 	if len(g.unmatched) == 0 {
 		return
