@@ -150,9 +150,12 @@ func (a *Auth) WatchKeys(log *slog.Logger, changed func()) (stop func()) {
 
 func (a *Auth) pollKeys(now time.Time, log *slog.Logger, changed func()) {
 	for _, s := range a.issuers().Poll(now) {
-		if s.Err != nil {
+		switch {
+		case s.Err != nil && s.Keys == 0:
+			log.Warn("cannot load signing keys; refusing the issuer's tokens until they load", "issuer", s.Issuer, "keys", s.Keys, "err", s.Err)
+		case s.Err != nil:
 			log.Warn("cannot load signing keys; keeping the previous ones", "issuer", s.Issuer, "keys", s.Keys, "err", s.Err)
-		} else {
+		default:
 			log.Info("signing keys loaded", "issuer", s.Issuer, "keys", s.Keys)
 			for _, reason := range s.Skipped {
 				log.Warn("ignoring an unusable signing key", "issuer", s.Issuer, "reason", reason)
