@@ -179,18 +179,39 @@ func (s *Server) Kill() { s.end(syscall.SIGKILL) }
 // Stop shuts the server down gracefully. A leader hands over first.
 func (s *Server) Stop() { s.end(syscall.SIGTERM) }
 
-// Reload replaces a text in the server's configuration, which the server then reads again.
+// Reload calls Server.Reload for each server.
+func (c *Cluster) Reload(from, to string) {
+	for _, s := range c.Servers {
+		s.Reload(from, to)
+	}
+}
+
+// Reload replaces a text in the server's configuration, and waits until the server has applied that.
 func (s *Server) Reload(from, to string) {
+	const done = "Reloaded server configuration"
+	before := strings.Count(s.Log(), done)
+	s.Edit(from, to)
+	if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		s.t.Fatal(err)
+	}
+	s.await("a reload", func() bool { return strings.Count(s.Log(), done) > before })
+}
+
+// Edit replaces a text in the configuration with which the server starts next.
+func (s *Server) Edit(from, to string) {
 	text, err := os.ReadFile(s.config)
 	if err == nil {
 		err = os.WriteFile(s.config, []byte(strings.ReplaceAll(string(text), from, to)), 0o600)
 	}
-	if err == nil {
-		err = s.cmd.Process.Signal(syscall.SIGHUP)
-	}
 	if err != nil {
 		s.t.Fatal(err)
 	}
+}
+
+// Log returns what the server has logged, in all its runs.
+func (s *Server) Log() string {
+	log, _ := os.ReadFile(s.config + ".log") // it has none before its first line
+	return string(log)
 }
 
 func (s *Server) end(signal syscall.Signal) {
@@ -214,7 +235,6 @@ func (s *Server) get(path string, into any) bool {
 
 func (s *Server) await(what string, done func() bool) {
 	if !poll.Within(poll.Patience, done) {
-		log, _ := os.ReadFile(s.config + ".log") // only for the message
-		s.t.Fatalf("timed out waiting for %s; the log of %s:\n%s", what, s.Name, log)
+		s.t.Fatalf("timed out waiting for %s; the log of %s:\n%s", what, s.Name, s.Log())
 	}
 }

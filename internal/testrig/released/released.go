@@ -26,6 +26,7 @@ const (
 	V160 = "ad1ef1070b7ae9c3880c65b81c9a1ceefa3bb2d6"
 	V170 = "55e4655463deefd21043c04b6a4b0ce96204ab2b"
 	V180 = "ffd05e91b8200e9a3a956ce13f8022818ff11a78"
+	V190 = "ff791d677c495e0c0526821873df05f444d0aac2"
 )
 
 // marker is in the names of the tests that "make test" skips.
