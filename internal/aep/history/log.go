@@ -21,6 +21,8 @@ var (
 	ErrUnsaved = errors.New("the history waits for its checkpoint")
 	// ErrTooLarge is an ErrRejected for a batch that may fit if it is split.
 	ErrTooLarge = fmt.Errorf("%w at once", ErrRejected)
+	// ErrLongPart is an ErrRejected for a batch with a part that exceeds a RemoteLog's limit.
+	ErrLongPart = fmt.Errorf("%w, because a message is too long", ErrRejected)
 )
 
 // Log is a durable sequence of batches. Numbers start at 1 and grow, not

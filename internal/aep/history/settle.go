@@ -19,6 +19,9 @@ type RemoteLog interface {
 	// Interrupted reports whether contact with the log may have been lost since Settle was last
 	// called. It does not block.
 	Interrupted() bool
+	// PartBytes returns the current State.MaxPartBytes, which its operator can change at any time.
+	// It does not block.
+	PartBytes() int
 	// Settle makes sure that the append whose last batch has that id can no longer be stored, so
 	// the id must not be used again. With an empty id, it only finds the end of the log. After an
 	// error other than ErrRejected, call it again. Calls must not overlap.

@@ -20,6 +20,7 @@ type remoteLog struct {
 }
 
 func (l *remoteLog) Interrupted() bool { return l.interrupted.Load() }
+func (l *remoteLog) PartBytes() int    { return l.MaxPartBytes }
 func (*remoteLog) CommitBytes() int64  { return 1 << 30 }
 
 func (l *remoteLog) AppendEach(ctx context.Context, batches []history.NewBatch) (uint64, error) {

@@ -14,6 +14,8 @@ type writer struct {
 	probe  waitProbe
 	// smallUntil ends the time in which a commit has only the bytes of one batch.
 	smallUntil time.Time
+	// suspects is how many submissions at the front of the queue include one that is too large.
+	suspects int
 	// retriedSince is when the commit began whose submissions went back to the queue, or zero.
 	retriedSince time.Time
 	// failingSince is when the log began to fail, or zero if it has stored a commit since.
@@ -26,6 +28,10 @@ const smallPeriod = time.Minute
 
 // errSplit says that a commit is not stored, and must be made again in smaller ones.
 var errSplit = errors.New("the commit is too large")
+
+// errHalve says that a commit is not stored, because one of its submissions is too large. Halving
+// it again and again finds that one, which then fails alone.
+var errHalve = errors.New("a submission of the commit is too large")
 
 // write appends one commit after another, and stops the journal once Close has
 // been called and nothing waits.
@@ -41,7 +47,11 @@ func (j *Journal) write() {
 		if errors.Is(err, errSplit) {
 			w.smallUntil = time.Now().Add(smallPeriod)
 		}
-		if errors.Is(err, errSplit) || errors.Is(err, errUnstored) {
+		w.suspects = max(w.suspects-len(c.waiters), 0)
+		if errors.Is(err, errHalve) {
+			w.suspects = len(c.waiters)
+		}
+		if errors.Is(err, errSplit) || errors.Is(err, errHalve) || errors.Is(err, errUnstored) {
 			w.retriedSince = c.firstBegan
 			j.commits = j.commits[:len(j.commits)-1]
 			j.requeueLocked(c.waiters)
@@ -132,6 +142,9 @@ func (w *writer) limitLocked() commitSize {
 
 // lengthLocked returns how many of a queue's first submissions fit in one commit.
 func (w *writer) lengthLocked(queue []*waiter, limit commitSize) (n int, size commitSize) {
+	if w.suspects > 0 {
+		queue = queue[:min(len(queue), (w.suspects+1)/2)]
+	}
 	first := queue[0]
 	for n, next := range queue {
 		larger := size
@@ -159,6 +172,9 @@ func (w *writer) store(c *commit) error {
 		return ErrErased
 	}
 	state := w.State()
+	if w.log.remote != nil {
+		state.MaxPartBytes = w.log.remote.PartBytes()
+	}
 	lists := c.arrange(w.log.fleets != nil, state)
 	batches, packed := make([]*batch, 0, len(lists)), make([]NewBatch, 0, len(lists))
 	for _, records := range lists {
@@ -182,7 +198,7 @@ func (w *writer) store(c *commit) error {
 	if len(batches) == 0 {
 		return nil
 	}
-	return w.appendUntilKnown(c, packed)
+	return w.appendUntilKnown(c, packed, state.MaxPartBytes)
 }
 
 // markLastBatches marks the last batches of a commit, about half a batch's bytes, so that
@@ -207,11 +223,13 @@ func (w *writer) append(batches []NewBatch) (last uint64, err error) {
 
 // appendUntilKnown returns when the follower has the batches, or the log has rejected them,
 // or the journal stops. It appends to a RemoteLog only once, and then settles the commit.
-func (w *writer) appendUntilKnown(c *commit, batches []NewBatch) error {
+// partBytes is the limit for which the batches were packed.
+func (w *writer) appendUntilKnown(c *commit, batches []NewBatch, partBytes int) error {
 	began := time.Now()
 	for failures := 0; ; {
 		resets := w.Stats().Resets
 		last, err := w.append(batches)
+		exceedsRemote := w.log.remote != nil && (errors.Is(err, ErrLongPart) || errors.Is(err, ErrTooLarge))
 		switch {
 		case w.ctx.Err() != nil:
 			return ErrClosed
@@ -224,6 +242,10 @@ func (w *writer) appendUntilKnown(c *commit, batches []NewBatch) error {
 		case errors.Is(err, ErrUnsaved):
 			w.awaitSave()
 			continue
+		case exceedsRemote && w.log.remote.PartBytes() != partBytes:
+			return errUnstored // it is packed anew
+		case exceedsRemote && len(c.waiters) > 1:
+			return errHalve
 		case errors.Is(err, ErrTooLarge) && len(c.waiters) == 1:
 			w.noteFailure(c)
 			return tooLargeAloneError{err}

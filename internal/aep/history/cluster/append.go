@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -33,7 +32,7 @@ func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uin
 // CommitBytes implements history.MultiLog. It allows for only half of the messages that an
 // atomic batch may have, because many messages are not full. On a slow link it is less.
 func (l *Log) CommitBytes() int64 {
-	return min(l.maxPartBytes.Load()*maxParts/2, l.link.commits.bytes())
+	return min(int64(l.PartBytes())*maxParts/2, l.link.commits.bytes())
 }
 
 // AppendEach tries once to store the batches, as one atomic batch of NATS. Each message
@@ -49,6 +48,9 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (uint6
 	id := batches[len(batches)-1].ID
 	messages, named := l.newCommit(batches)
 	messages[named].Header.Set(jetstream.MsgIDHeader, id)
+	if err := l.checkLengths(messages); err != nil {
+		return 0, err
+	}
 	if err := l.passTornBatch(ctx); err != nil {
 		return 0, fmt.Errorf("append to the JetStream stream %q: %w", l.stream, err)
 	}
@@ -56,7 +58,7 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (uint6
 	ack, err := l.publish(ctx, messages...)
 	size, took := unpackedBytes(batches), time.Since(began)
 	if err == nil {
-		l.link.commits.measure(ctx, l.nc, size, took)
+		l.link.commits.measure(ctx, l.conn.client(), size, took)
 	}
 	l.link.commits.note(size, took, err == nil)
 	switch {
@@ -64,6 +66,9 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (uint6
 		return 0, fmt.Errorf("%w: the link to NATS is too slow for so many at once: %w", history.ErrRejected, err)
 	case errorCode(err) == codeAlreadyStored:
 		ack, err = l.locate(ctx, id)
+	case isTooLong(err):
+		_, _ = l.lookUp(ctx) // a limit has been lowered, and the journal then makes smaller parts
+		return 0, fmt.Errorf("%w: %w", history.ErrLongPart, err)
 	case refusedForGood(err):
 		return 0, fmt.Errorf("%w: %w", history.ErrRejected, err)
 	}
@@ -127,6 +132,18 @@ func (l *Log) checkSize(batches []history.NewBatch) error {
 	return nil
 }
 
+// checkLengths refuses a commit with a message that NATS would not take. In the middle of an atomic
+// batch, NATS's own refusal would look like a passing failure.
+func (l *Log) checkLengths(messages []*nats.Msg) error {
+	limit := l.maxMessageBytes.Load()
+	for _, m := range messages {
+		if int64(m.Size()-len(m.Subject)) > limit {
+			return fmt.Errorf("%w: NATS takes only %d bytes (max_payload, or the stream's max_msg_size)", history.ErrLongPart, limit)
+		}
+	}
+	return nil
+}
+
 // newCommit returns a message for each part of the batches, and the index of the message that
 // should carry the commit's id. It prefers a message that does not expire, because a server
 // that restarts recovers the known ids from its stored messages.
@@ -179,22 +196,20 @@ func atomically(messages ...*nats.Msg) []*nats.Msg {
 
 // publish sends the messages and waits for the acknowledgement of the last.
 func (l *Log) publish(ctx context.Context, messages ...*nats.Msg) (jetstream.PubAck, error) {
+	client := l.conn.client()
 	last := len(messages) - 1
 	for _, m := range messages[:last] {
 		// The answer shows that bytes move, also through a proxy that has buffered all parts.
 		m.Reply = l.receipts
-		if err := l.nc.PublishMsg(m); err != nil {
-			return jetstream.PubAck{}, err
+		if err := client.PublishMsg(m); err != nil {
+			return jetstream.PubAck{}, explainUnsent(err)
 		}
 	}
-	ctx, cancel := awaitAnswer(ctx, l.nc, requestTimeout+time.Duration(last)*partTimeout)
+	ctx, cancel := client.awaitAnswer(ctx, requestTimeout+time.Duration(last)*partTimeout)
 	defer cancel()
-	ack, err := l.js.PublishMsg(ctx, messages[last], jetstream.WithRetryAttempts(0))
-	if errors.Is(err, nats.ErrReconnectBufExceeded) {
-		err = fmt.Errorf("%w: not connected", ErrUnavailable)
-	}
+	ack, err := client.js.PublishMsg(ctx, messages[last], jetstream.WithRetryAttempts(0))
 	if err != nil {
-		return jetstream.PubAck{}, err
+		return jetstream.PubAck{}, explainUnsent(err)
 	}
 	return *ack, nil
 }

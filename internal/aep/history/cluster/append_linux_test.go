@@ -35,14 +35,14 @@ func TestRepeatedBatchReachesAReplacedStream(t *testing.T) {
 	for _, servers := range []int{1, 3} {
 		t.Run(fmt.Sprint(servers, " servers"), func(t *testing.T) {
 			r := openRig(t, testConfig(natstest.Start(t, servers)))
-			r.stop() // the heartbeat reads r.js
+			r.stop() // the heartbeat reads the client's js
 			r.beating.Wait()
 			if first, again := r.add("a b"), r.add("a b"); again != first {
 				t.Errorf("the repeat of batch %d returned %d", first, again)
 			}
-			js := r.js
-			r.js = repeatHook{js, func() {
-				r.js = js
+			js := r.conn.client().js
+			r.conn.client().js = repeatHook{js, func() {
+				r.conn.client().js = js
 				r.admin(func(jetstream.Stream) error { return js.DeleteStream(t.Context(), r.stream) })
 				r.state() // recreates it
 				r.add("new")
@@ -83,9 +83,9 @@ func (s oldServer) PublishMsg(ctx context.Context, m *nats.Msg, opts ...jetstrea
 func TestServerThatRefusesBatchesIsRefused(t *testing.T) {
 	t.Parallel()
 	r := openRig(t, testConfig(natstest.Start(t, 1)))
-	r.stop() // the heartbeat reads r.js
+	r.stop() // the heartbeat reads the client's js
 	r.beating.Wait()
-	r.js = oldServer{r.js}
+	r.conn.client().js = oldServer{r.conn.client().js}
 	if err := r.join(t.Context()); !strings.Contains(fmt.Sprint(err), "2.12.12") || errors.Is(markUnavailable(err), ErrUnavailable) {
 		t.Errorf("join returned %v, want a refusal that names the version", err)
 	}

@@ -42,7 +42,7 @@ func (n *Nodes) respond(m *nats.Msg, answer []byte) {
 }
 
 // MaxRequestBytes returns the size of the largest request.
-func (n *Nodes) MaxRequestBytes() int { return int(n.conn.MaxPayload()) }
+func (n *Nodes) MaxRequestBytes() int { return int(n.conn.client().MaxPayload()) }
 
 // goneError says that a node is not connected to NATS, rather than slow.
 type goneError struct{ error }
@@ -52,7 +52,7 @@ func (goneError) NodeGone() {}
 // Ask sends a request to one node, once, and waits for the answer. After an error
 // the node may or may not have received it.
 func (n *Nodes) Ask(id string, request []byte) ([]byte, error) {
-	m, err := n.conn.Request(n.subjectOf(id), request, n.answerTimeout)
+	m, err := n.conn.client().Request(n.subjectOf(id), request, n.answerTimeout)
 	if err != nil {
 		err = fmt.Errorf("node %s did not answer: %w", id, err)
 		if errors.Is(err, nats.ErrNoResponders) {

@@ -8,19 +8,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/sluice-relay/sluice/internal/testrig/natstest"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // Covers R816, R867.
 func TestAskAllNodes(t *testing.T) {
-	conn, err := nats.Connect(natstest.Start(t, 1).URL())
+	conn, err := connect(testConfig(natstest.Start(t, 1)).withDefaults(), new(netLink))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
+	defer conn.close()
 	nodes := make(map[string]*Nodes)
 	for _, id := range []string{"a", "b", "starting"} {
 		if nodes[id], err = newNodes(conn, "test", id, "v1", time.Hour); err != nil {

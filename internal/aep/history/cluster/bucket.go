@@ -111,7 +111,7 @@ func (b *bucket) mayUse() bool {
 // recheckPermissions tries the denied subjects, up to the first that is still denied.
 func (b *bucket) recheckPermissions() {
 	for len(b.denied) > 0 {
-		reported, err := b.log.try(permission{verb: publishTo, subject: b.denied[0]})
+		reported, err := b.log.conn.client().try(permission{verb: publishTo, subject: b.denied[0]})
 		// The connection is in use, so another error may have replaced a refusal.
 		if reported != nil || err != nil {
 			return
@@ -148,7 +148,7 @@ func (b *bucket) keepTrying(ctx context.Context) {
 func (b *bucket) stream() string            { return "KV_" + b.name }
 func (b *bucket) subject(key string) string { return "$KV." + b.name + "." + key }
 func (b *bucket) api(request string) string {
-	return b.log.apiPrefix() + request + "." + b.stream()
+	return b.log.cfg.apiPrefix() + request + "." + b.stream()
 }
 
 // route returns where to publish for a subject. NATS does not pass $KV between domains.
@@ -156,12 +156,12 @@ func (b *bucket) route(subject string) string {
 	if b.log.cfg.Domain == "" {
 		return subject
 	}
-	return b.log.apiPrefix() + subject
+	return b.log.cfg.apiPrefix() + subject
 }
 
 // getter reads the keys that match a pattern.
 func (b *bucket) getter(pattern string) getter {
-	return getter{nc: b.log.nc, gauge: &b.log.link.fetches, api: b.api, subjects: b.subject(pattern), filters: true}
+	return getter{conn: b.log.conn, gauge: &b.log.link.fetches, api: b.api, subjects: b.subject(pattern), filters: true}
 }
 
 // lookUp asks the leader for the state of the bucket's stream. It creates a missing one,
@@ -228,9 +228,7 @@ func (b *bucket) create(ctx context.Context) (jetstream.Stream, error) {
 // a size that fits by halving, because reading the account's limits needs another permission.
 func (b *bucket) createStream(ctx context.Context, config jetstream.StreamConfig) (jetstream.Stream, error) {
 	for {
-		attempt, cancel := awaitAnswer(ctx, b.log.nc, requestTimeout)
-		stream, err := b.log.js.CreateStream(attempt, config)
-		cancel()
+		stream, err := b.log.createStream(ctx, config)
 		code := errorCode(err)
 		// In a cluster of servers, a lack of storage shows as a lack of suitable peers.
 		noPeerHasRoom := code == codeNoPeers && strings.Contains(err.Error(), "insufficient storage")

@@ -42,7 +42,7 @@ func (s *bucketStore) Open() history.Bucket {
 
 func (s *bucketStore) Delete() {
 	r := s.rigs[0]
-	poll.NoError(s.t, func() error { return r.js.DeleteKeyValue(s.t.Context(), r.bucket.name) })
+	poll.NoError(s.t, func() error { return r.conn.client().js.DeleteKeyValue(s.t.Context(), r.bucket.name) })
 }
 
 func (s *bucketStore) BackUp() (restore func()) {
@@ -104,9 +104,9 @@ func (r rig) awaitMessages(want uint64) {
 
 // requests returns the number of messages that an action sends, if the node has no heartbeat.
 func (r rig) requests(action func()) uint64 {
-	before := r.nc.Stats().OutMsgs
+	before := r.conn.client().Stats().OutMsgs
 	action()
-	return r.nc.Stats().OutMsgs - before
+	return r.conn.client().Stats().OutMsgs - before
 }
 
 // Covers R2621, R2622 and R2623.
@@ -131,7 +131,7 @@ func TestBucketIsAKeyValueBucket(t *testing.T) {
 	r := openRig(t, cfg)
 	kept, erased := item("kept", []byte("data")), item("erased", []byte("data"))
 	r.put(kept, erased, item("erased", nil))
-	kv, err := r.js.KeyValue(t.Context(), "team_usage")
+	kv, err := r.conn.client().js.KeyValue(t.Context(), "team_usage")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,9 +178,9 @@ func TestBucketIsReadInFewRequests(t *testing.T) {
 	}
 	changed := item("7", []byte("changed"))
 	a.put(changed)
-	before := b.nc.Stats().InBytes
+	before := b.conn.client().Stats().InBytes
 	b.expectItems(changed)
-	if n := b.nc.Stats().InBytes - before; n > 16<<10 {
+	if n := b.conn.client().Stats().InBytes - before; n > 16<<10 {
 		t.Errorf("the read of one change took %d bytes", n)
 	}
 }
@@ -346,8 +346,8 @@ func TestNodeNoticesANewPermissionForTheBucket(t *testing.T) {
 		cfg.User, cfg.Password = "u", "p"
 		cfg.Heartbeat = 20 * time.Millisecond
 		r := expectNoBucket(t, cfg, subject)
-		refusal := r.nc.LastError()
-		poll.Until(t, "it is refused again", func() bool { return !errors.Is(r.nc.LastError(), refusal) })
+		refusal := r.conn.client().LastError()
+		poll.Until(t, "it is refused again", func() bool { return !errors.Is(r.conn.client().LastError(), refusal) })
 		if r.Bucket() != nil {
 			t.Fatalf("it has a bucket without %s", subject)
 		}
@@ -366,7 +366,7 @@ func TestNodeWorksWithoutRoomForTheBucket(t *testing.T) {
 	other.Name = "other"
 	neighbour := openRig(t, other)
 	r := expectNoBucket(t, cfg, "maximum number of streams")
-	poll.NoError(t, func() error { return r.js.DeleteStream(t.Context(), neighbour.bucket.stream()) })
+	poll.NoError(t, func() error { return r.conn.client().js.DeleteStream(t.Context(), neighbour.bucket.stream()) })
 	poll.Until(t, "it takes the room", func() bool { return r.Bucket() != nil })
 	if _, _, err := neighbour.bucket.Read(t.Context()); err == nil || neighbour.Bucket() != nil {
 		t.Errorf("a bucket that cannot be made anew is still in use, and Read returned %v", err)
@@ -380,7 +380,7 @@ func TestNodeRefusesABucketThatExpires(t *testing.T) {
 	r := openRig(t, cfg)
 	config := r.bucketStream().CachedInfo().Config
 	config.MaxAge = time.Hour
-	if _, err := r.js.UpdateStream(t.Context(), config); err != nil {
+	if _, err := r.conn.client().js.UpdateStream(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}
 	expectNoBucket(t, cfg, "max_age")

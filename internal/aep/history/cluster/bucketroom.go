@@ -149,7 +149,7 @@ func (b *bucket) purge(ctx context.Context, key history.ItemKey, number uint64, 
 	if err != nil {
 		return err
 	}
-	attempt, cancel := awaitAnswer(ctx, b.log.nc, requestTimeout)
+	attempt, cancel := b.log.conn.client().awaitAnswer(ctx, requestTimeout)
 	defer cancel()
 	err = stream.Purge(attempt, jetstream.WithPurgeSubject(b.subject(headKey(key))), jetstream.WithPurgeSequence(number+1))
 	if err != nil { // without the permission, NATS does not answer

@@ -18,7 +18,7 @@ func (r rig) leaveRoom(bytes int64) {
 	info := r.bucketStream().CachedInfo()
 	info.Config.MaxBytes = int64(info.State.Bytes) + bytes
 	poll.NoError(r.t, func() error {
-		_, err := r.js.UpdateStream(r.t.Context(), info.Config)
+		_, err := r.conn.client().js.UpdateStream(r.t.Context(), info.Config)
 		return err
 	})
 }

@@ -47,7 +47,7 @@ func TestFullBucketSaysSoAndKeepsItsItems(t *testing.T) {
 		config := r.bucketStream().CachedInfo().Config
 		config.MaxBytes = maxBytes
 		poll.NoError(t, func() error {
-			_, err := r.js.UpdateStream(t.Context(), config)
+			_, err := r.conn.client().js.UpdateStream(t.Context(), config)
 			return err
 		})
 		kept := item("x", []byte("data"))

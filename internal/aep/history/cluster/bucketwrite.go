@@ -151,7 +151,7 @@ func (b *bucket) prepare(ctx context.Context, it history.Item, id string, old me
 // chunkBytes returns the limit on the data of a message. The leader's answer to a get has
 // the data in base64, and must fit max_payload too if it passes a leaf node.
 func (b *bucket) chunkBytes(key string) int {
-	payload := b.log.nc.MaxPayload()
+	payload := b.log.conn.client().MaxPayload()
 	if b.maxValue > 0 {
 		payload = min(payload, int64(b.maxValue))
 	}

@@ -40,7 +40,7 @@ func (l *Log) checkFeatures(have jetstream.StreamConfig) error {
 		{"file storage", have.Storage == jetstream.FileStorage},
 		{"limits that discard old messages", have.Retention == jetstream.LimitsPolicy && have.Discard == jetstream.DiscardOld},
 		{"allow_direct", have.AllowDirect},
-		{"allow_atomic (" + minimumVersion + ")", have.AllowAtomicPublish},
+		{"allow_atomic" + l.upgradeAdvice(), have.AllowAtomicPublish},
 		{"allow_msg_ttl", have.AllowMsgTTL},
 		{"acknowledgements (no_ack is set)", !have.NoAck},
 		{fmt.Sprintf("max_msgs of -1, or at least %d", minMessages), have.MaxMsgs <= 0 || have.MaxMsgs >= minMessages},

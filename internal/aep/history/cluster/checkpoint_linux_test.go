@@ -100,9 +100,9 @@ func TestLoadReadsLittleOfALongStream(t *testing.T) {
 	r.saveItems(true, fill(0, 1), x)
 	r.saveItems(false, fill(1, 500), x)
 	fill(500, 510)
-	before := r.nc.Stats().InBytes
+	before := r.conn.client().Stats().InBytes
 	r.expectLoad(nil, x)
-	if n := r.nc.Stats().InBytes - before; n > 3<<20 {
+	if n := r.conn.client().Stats().InBytes - before; n > 3<<20 {
 		t.Errorf("read %d bytes of 16 MiB", n)
 	}
 }
@@ -270,7 +270,7 @@ func TestSaveIsRefused(t *testing.T) {
 	r.expectLoad(history.ErrNoCheckpoint)
 	r.awaitTurn(history.SaveWhole)
 
-	poll.NoError(t, func() error { return r.js.DeleteStream(t.Context(), r.stream) })
+	poll.NoError(t, func() error { return r.conn.client().js.DeleteStream(t.Context(), r.stream) })
 	rd.expectEnd(history.ErrReplaced)
 	p.First, p.Number = true, r.add("two")
 	if err := r.Save(t.Context(), p); !errors.Is(err, history.ErrReplaced) {

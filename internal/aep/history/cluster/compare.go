@@ -12,7 +12,7 @@ import (
 // compare returns the stream's state if it is still the stream that f has read.
 // Otherwise it ends Follow, once the stream has a new identity.
 func (f *follower) compare(ctx context.Context) (*jetstream.StreamInfo, error) {
-	reconnects := f.nc.Stats().Reconnects
+	reconnects := f.conn.reconnects()
 	info, err := f.lookUp(ctx)
 	if err != nil {
 		return nil, err

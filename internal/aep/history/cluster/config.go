@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"log/slog"
 	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
 )
 
 // Config says how to reach the NATS servers and which stream to create there.
@@ -39,6 +41,10 @@ type Config struct {
 	// seconds. Default: 1 minute.
 	TransientAge time.Duration
 
+	// Issuers returns the issuers whose signing keys this node has, or none unless it is ready. Each
+	// heartbeat calls it, and it must not block. It may be nil.
+	Issuers func() []string
+
 	// Version is the relay's version, for the node list.
 	Version string
 	Logger  *slog.Logger
@@ -51,4 +57,12 @@ func (c Config) withDefaults() Config {
 	c.TransientAge = cmp.Or(c.TransientAge, time.Minute)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
+}
+
+// apiPrefix returns how the subjects of JetStream's requests begin.
+func (c Config) apiPrefix() string {
+	if c.Domain == "" {
+		return jetstream.DefaultAPIPrefix
+	}
+	return "$JS." + c.Domain + ".API."
 }

@@ -26,6 +26,11 @@
 // An append without an answer is never repeated as it is: Settle ends it, and the
 // journal then sends what the stream lacks (settle.go).
 //
+// A trouble with NATS must end without a restart. The client of nats.go does not ensure that: it
+// closes for good at some errors, and repeats a refused subscription only when it reconnects. So a
+// connection replaces such a client (replace.go), and asks whether NATS has given back a right or
+// a limit (recheck.go).
+//
 // A slow link must not look like a dead one. So a connection lives while bytes
 // move (link.go), transfers are sized by what the link has carried (gauge.go), and a
 // request's timeout leaves out its time on the link (request.go).
@@ -36,5 +41,6 @@
 //
 // Thread rule: a Log may be used from any goroutine. Its methods wait for the
 // network, so a loop never calls them. One mutex guards the list of nodes, and
-// one the turns at saving; the second may be held while the first is taken.
+// one the turns at saving; the second may be held while the first is taken. The
+// connection's mutex comes before those of its client, its backoff and its log.
 package cluster

@@ -18,7 +18,7 @@ const (
 
 // getter reads a stream's messages by number.
 type getter struct {
-	nc       *nats.Conn
+	conn     *connection
 	gauge    *gauge
 	api      func(request string) string
 	subjects string // a pattern for the messages to read
@@ -26,7 +26,7 @@ type getter struct {
 }
 
 func (l *Log) getter() getter {
-	return getter{nc: l.nc, gauge: &l.link.fetches, api: l.api, subjects: l.subject()}
+	return getter{conn: l.conn, gauge: &l.link.fetches, api: l.api, subjects: l.subject()}
 }
 
 func (l *Log) fetch(ctx context.Context, from uint64, count, maxBytes int) ([]message, error) {
@@ -66,7 +66,7 @@ func (g getter) fetch(ctx context.Context, from uint64, count, maxBytes int) ([]
 	}
 	if len(messages) > 0 { // a replica that does not answer says nothing about the link
 		took := time.Since(began)
-		g.gauge.measure(ctx, g.nc, size, took)
+		g.gauge.measure(ctx, g.conn.client(), size, took)
 		g.gauge.note(size, took, true)
 	}
 	if len(messages) > 0 && messages[0].number == from {
@@ -92,9 +92,10 @@ func hasHole(messages []message, from uint64) bool {
 
 // askReplica makes a direct get and returns what arrives before any error.
 func (g getter) askReplica(ctx context.Context, from uint64, count, maxBytes int) (messages []message) {
-	ctx, cancel := awaitAnswer(ctx, g.nc, requestTimeout)
+	client := g.conn.client()
+	ctx, cancel := client.awaitAnswer(ctx, requestTimeout)
 	defer cancel()
-	inbox, err := g.nc.SubscribeSync(g.nc.NewInbox())
+	inbox, err := client.SubscribeSync(client.NewInbox())
 	if err != nil {
 		return nil
 	}
@@ -105,7 +106,7 @@ func (g getter) askReplica(ctx context.Context, from uint64, count, maxBytes int
 	} else if count == 1 { // for a batch, the server would count all later messages
 		request = fmt.Appendf(nil, `{"seq":%d}`, from)
 	}
-	if g.nc.PublishRequest(g.api("DIRECT.GET"), inbox.Subject, request) != nil {
+	if client.PublishRequest(g.api("DIRECT.GET"), inbox.Subject, request) != nil {
 		return nil
 	}
 	for previous := uint64(0); len(messages) < count; {
@@ -127,10 +128,11 @@ func (g getter) askReplica(ctx context.Context, from uint64, count, maxBytes int
 // askLeader returns the first message from number on, or the zero message. The
 // client's GetMsg would ask any replica.
 func (g getter) askLeader(ctx context.Context, number uint64) (message, error) {
-	ctx, cancel := awaitAnswer(ctx, g.nc, requestTimeout)
+	client := g.conn.client()
+	ctx, cancel := client.awaitAnswer(ctx, requestTimeout)
 	defer cancel()
 	request := fmt.Appendf(nil, `{"seq":%d,"next_by_subj":%q}`, number, g.subjects)
-	reply, err := g.nc.RequestWithContext(ctx, g.api("STREAM.MSG.GET"), request)
+	reply, err := client.RequestWithContext(ctx, g.api("STREAM.MSG.GET"), request)
 	if err != nil {
 		return message{}, err
 	}

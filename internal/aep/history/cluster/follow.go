@@ -9,12 +9,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-const (
-	// Republished messages beyond these limits are dropped and fetched later.
-	maxLiveMessages = 8192
-	maxLiveBytes    = 32 << 20
-)
-
 // follower is the state of one call of Follow.
 type follower struct {
 	*Log
@@ -41,14 +35,7 @@ type batch struct {
 // Follow reads what the stream republishes and fetches gaps by number. It
 // outlasts failovers and disconnects.
 func (l *Log) Follow(ctx context.Context, from uint64, deliver func(number uint64, parts [][]byte) error) error {
-	live, err := l.nc.SubscribeSync(l.liveSubject())
-	if err != nil {
-		return err
-	}
-	defer live.Unsubscribe()
-	if err := live.SetPendingLimits(maxLiveMessages, maxLiveBytes); err != nil {
-		return err
-	}
+	defer l.conn.subscribeLive(l.liveSubject())()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	defer l.shown.Store(nil)
@@ -56,9 +43,11 @@ func (l *Log) Follow(ctx context.Context, from uint64, deliver func(number uint6
 	l.tornEnd.Store(0)
 	f := follower{Log: l, deliver: deliver, fail: fail, next: from, identity: l.shown.Load()}
 	for trusted := false; ctx.Err() == nil; {
-		if l.nc.IsClosed() {
+		if l.conn.isClosed() {
 			return nats.ErrConnectionClosed
 		}
+		// Follow goes on with a new client. If it returned, it would forget the stream's identity.
+		live := l.conn.client().live.Load()
 		// A routine comparison that fails does not stop live delivery: the
 		// stream works on while the servers elect the leader of their API.
 		if err := f.catchUp(ctx, live); err != nil && (!trusted || errors.Is(err, history.ErrReplaced)) {
@@ -79,7 +68,7 @@ func (f *follower) readLive(ctx context.Context, live *nats.Subscription) bool {
 	defer cancel()
 	for {
 		raw, err := live.NextMsgWithContext(interval)
-		if f.nc.Stats().Reconnects != f.reconnects {
+		if f.conn.reconnects() != f.reconnects {
 			return false
 		}
 		if err != nil {
@@ -129,7 +118,7 @@ func (f *follower) catchUp(ctx context.Context, live *nats.Subscription) error {
 func (f *follower) acceptArrived(ctx context.Context, live *nats.Subscription, last uint64) {
 	for f.next <= last && ctx.Err() == nil {
 		raw, err := live.NextMsg(0)
-		if err != nil || f.nc.Stats().Reconnects != f.reconnects {
+		if err != nil || f.conn.reconnects() != f.reconnects {
 			return
 		}
 		m := received(raw)
@@ -147,7 +136,7 @@ func (f *follower) fill(ctx context.Context, last uint64) error {
 	if err != nil {
 		return err
 	}
-	if f.nc.Stats().Reconnects != f.reconnects {
+	if f.conn.reconnects() != f.reconnects {
 		return nats.ErrConnectionReconnecting
 	}
 	if f.next > 0 && hasHole(messages, f.next) {

@@ -60,7 +60,7 @@ func TestLaggingReplicaMakesNoHole(t *testing.T) {
 	t.Parallel()
 	r := openRig(t, testConfig(natstest.Start(t, 1)))
 	r.disableDirectGet()
-	_, err := r.nc.Subscribe("$JS.API.DIRECT.GET."+r.stream, func(m *nats.Msg) {
+	_, err := r.conn.client().Subscribe("$JS.API.DIRECT.GET."+r.stream, func(m *nats.Msg) {
 		m.RespondMsg(&nats.Msg{Header: nats.Header{"Status": {"404"}}})
 	})
 	if err != nil {
@@ -78,7 +78,7 @@ func TestTrimWithinAnAnswerIsALoss(t *testing.T) {
 	r.disableDirectGet()
 	first, _, last := r.add("one"), r.add("two"), r.add("three")
 	r.admin(func(s jetstream.Stream) error { return s.Purge(t.Context(), jetstream.WithPurgeSequence(last)) })
-	_, err := r.nc.Subscribe("$JS.API.DIRECT.GET."+r.stream, func(m *nats.Msg) {
+	_, err := r.conn.client().Subscribe("$JS.API.DIRECT.GET."+r.stream, func(m *nats.Msg) {
 		for _, pair := range [][2]uint64{{0, first}, {first, last}} {
 			m.RespondMsg(&nats.Msg{Header: nats.Header{
 				jetstream.LastSequenceHeader: {fmt.Sprint(pair[0])},
@@ -133,7 +133,9 @@ func TestNodesAgreeOnANewBootAfterTheStreamIsReplaced(t *testing.T) {
 	copyData(backup, server.Dir)
 	seen := map[string]bool{a.state().Boot: true}
 	restore := func() { copyData(server.Dir, backup) }
-	remove := func() { poll.NoError(t, func() error { return a.js.DeleteStream(t.Context(), a.stream) }) }
+	remove := func() {
+		poll.NoError(t, func() error { return a.conn.client().js.DeleteStream(t.Context(), a.stream) })
+	}
 	for step, replace := range []func(){restore, restore, remove} {
 		a.add("lost")
 		readers := []*reader{a.follow(0), b.follow(0)}

@@ -18,7 +18,7 @@ var errOtherStream = errors.New("another JetStream stream takes this cluster's e
 
 func (l *Log) keepBeating(ctx context.Context) {
 	failing, answered := false, time.Now()
-	for pause := l.cfg.Heartbeat; sleep(ctx, pause); {
+	for pause := l.cfg.Heartbeat; l.awaitBeat(ctx, pause); {
 		err := l.beat(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -34,29 +34,50 @@ func (l *Log) keepBeating(ctx context.Context) {
 		// A server that has lost its peers still answers pings (R863).
 		code := errorCode(err)
 		streamAnswered := err == nil || (code != 0 && code != codeNoLeader)
-		if streamAnswered || !l.nc.IsConnected() {
+		client := l.conn.client()
+		if streamAnswered || !client.IsConnected() {
 			answered = time.Now()
 		} else if time.Since(answered) > silentBeats*l.cfg.Heartbeat {
-			l.cfg.Logger.Warn("the stream does not answer through this NATS server; trying the next", "server", l.nc.ConnectedAddr())
-			_ = l.nc.ForceReconnect() // fails only after Close
+			l.cfg.Logger.Warn("the stream does not answer through this NATS server; trying the next", "server", client.ConnectedAddr())
+			_ = client.ForceReconnect() // a closed client is replaced instead
 			answered = time.Now()
 		}
 	}
+}
+
+// BeatNow brings the next heartbeat forward, because Config.Issuers has changed. It does not block.
+func (l *Log) BeatNow() {
+	select {
+	case l.beatDue <- struct{}{}:
+	default:
+	}
+}
+
+// awaitBeat reports whether a heartbeat became due before ctx ended.
+func (l *Log) awaitBeat(ctx context.Context, pause time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-l.beatDue:
+	case <-time.After(pause):
+	}
+	return true
 }
 
 // beat stores a heartbeat. It returns at the first answer, and listens for a
 // second in the background.
 func (l *Log) beat(ctx context.Context) error {
 	defer l.link.expectAnswer(l.cfg.Heartbeat)()
-	answers, err := l.nc.SubscribeSync(l.nc.NewInbox())
+	client := l.conn.client()
+	answers, err := client.SubscribeSync(client.NewInbox())
 	if err != nil {
 		return err
 	}
 	m := l.newHeartbeat()
 	m.Reply = answers.Subject
 	began := time.Now()
-	if err = l.nc.PublishMsg(m); err == nil {
-		first, cancel := awaitAnswer(ctx, l.nc, requestTimeout)
+	if err = client.PublishMsg(m); err == nil {
+		first, cancel := client.awaitAnswer(ctx, requestTimeout)
 		err = nextAck(first, answers)
 		cancel()
 	}
@@ -77,11 +98,15 @@ func (l *Log) beat(ctx context.Context) error {
 			l.duplicateSeen.Store(new(time.Now()))
 		}
 	}()
-	return err
+	return explainUnsent(err)
 }
 
 func (l *Log) newHeartbeat() *nats.Msg {
-	return l.newMessage(kindHeartbeat, l.nodes.beat(l.reached.Load(), l.turns.offer()))
+	var issuers []string
+	if l.cfg.Issuers != nil {
+		issuers = l.cfg.Issuers()
+	}
+	return l.newMessage(kindHeartbeat, l.nodes.beat(l.reached.Load(), l.turns.offer(), issuers...))
 }
 
 func nextAck(ctx context.Context, answers *nats.Subscription) error {

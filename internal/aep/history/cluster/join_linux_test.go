@@ -99,10 +99,12 @@ func TestNodeLeavesAServerThatStoresNothing(t *testing.T) {
 	owners := map[string]rig{a.URL: openRig(t, a), b.URL: openRig(t, b)}
 	a.URL += "," + b.URL
 	r := openRig(t, a)
-	first := r.nc.ConnectedUrl()
-	owners[first].admin(func(jetstream.Stream) error { return owners[first].js.DeleteStream(t.Context(), r.stream) })
+	first := r.conn.client().ConnectedUrl()
+	owners[first].admin(func(jetstream.Stream) error {
+		return owners[first].conn.client().js.DeleteStream(t.Context(), r.stream)
+	})
 	r.add("stored")
-	if r.nc.ConnectedUrl() == first {
+	if r.conn.client().ConnectedUrl() == first {
 		t.Error("the node has not moved")
 	}
 }
@@ -139,6 +141,6 @@ func TestHubAndLeafShareOneStream(t *testing.T) {
 	}
 	c.Close()
 	admin := openRig(t, leaf)
-	admin.admin(func(jetstream.Stream) error { return admin.js.DeleteStream(t.Context(), a.stream) })
+	admin.admin(func(jetstream.Stream) error { return admin.conn.client().js.DeleteStream(t.Context(), a.stream) })
 	poll.NoError(t, a.Ready)
 }

@@ -60,7 +60,7 @@ func TestAFetchWithoutAnAnswerSaysNothingAboutTheLink(t *testing.T) {
 	t.Parallel()
 	direct, _, _ := linkedConfig(t, 0)
 	r := openRig(t, direct)
-	if _, err := r.nc.SubscribeSync("frozen"); err != nil {
+	if _, err := r.conn.client().SubscribeSync("frozen"); err != nil {
 		t.Fatal(err)
 	}
 	g := r.getter()
@@ -109,12 +109,12 @@ func TestARequestWithoutAnAnswerTimesOut(t *testing.T) {
 	direct.Heartbeat = 100 * time.Millisecond
 	r := openRig(t, direct)
 	r.follow(0)
-	if _, err := r.nc.SubscribeSync("silent"); err != nil {
+	if _, err := r.conn.client().SubscribeSync("silent"); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := awaitAnswer(t.Context(), r.nc, requestTimeout)
+	ctx, cancel := r.conn.client().awaitAnswer(t.Context(), requestTimeout)
 	defer cancel()
-	_, err := r.nc.RequestWithContext(ctx, "silent", nil)
+	_, err := r.conn.client().RequestWithContext(ctx, "silent", nil)
 	if !errors.Is(markUnavailable(err), ErrUnavailable) {
 		t.Errorf("the request ended with %v", err)
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
@@ -26,9 +25,8 @@ const (
 // current only while Follow runs.
 type Log struct {
 	cfg    Config
-	nc     *nats.Conn
+	conn   *connection
 	link   *netLink
-	js     jetstream.JetStream
 	nodes  *Nodes
 	bucket *bucket // nil in a source
 	stream string  // its name
@@ -39,8 +37,8 @@ type Log struct {
 	reached  atomic.Uint64 // the last number that Follow delivered
 	tornEnd  atomic.Uint64 // the last number that a torn batch has announced
 	maxBytes atomic.Int64  // the stream's size limit at the last lookUp; -1 for none
-	// maxPartBytes is the limit on a message's data at the last call of State.
-	maxPartBytes atomic.Int64
+	// maxMessageBytes is the limit on a message's headers and data at the last lookUp.
+	maxMessageBytes atomic.Int64
 	// shown is the stream's identity as State first reported it since Follow last returned. The
 	// next Follow fails if the stream no longer has that identity.
 	shown         atomic.Pointer[identity]
@@ -56,7 +54,8 @@ type Log struct {
 
 	stop    context.CancelFunc
 	beating sync.WaitGroup
-	hasLeft atomic.Bool // the last heartbeat is stored
+	beatDue chan struct{} // see BeatNow
+	hasLeft atomic.Bool   // the last heartbeat is stored
 	closing sync.Once
 }
 
@@ -74,9 +73,10 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 		return nil, err
 	}
 	if err := l.join(ctx); err != nil {
-		l.nc.Close()
+		l.conn.close()
 		return nil, fmt.Errorf("open the JetStream stream %q: %w", l.stream, markUnavailable(err))
 	}
+	l.conn.keepWorking()
 	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
 	l.beating.Go(func() { l.keepBeating(ctx) })
 	l.beating.Go(func() { l.bucket.keepTrying(ctx) })
@@ -86,17 +86,9 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 // connectLog returns a Log that has a connection, and has not looked at its stream yet.
 func connectLog(cfg Config) (l *Log, err error) {
 	cfg = cfg.withDefaults()
-	l = &Log{cfg: cfg, link: new(netLink), stream: cfg.Name, prefix: "sluice." + cfg.Name}
-	l.nc, err = connect(cfg, l.link)
-	if err != nil {
-		return nil, err
-	}
-	l.js, err = jetstream.NewWithAPIPrefix(l.nc, l.apiPrefix())
-	if err != nil {
-		l.nc.Close()
-		return nil, err
-	}
-	return l, nil
+	l = &Log{cfg: cfg, link: new(netLink), stream: cfg.Name, prefix: "sluice." + cfg.Name, beatDue: make(chan struct{}, 1)}
+	l.conn, err = connect(cfg, l.link)
+	return l, err
 }
 
 func (l *Log) join(ctx context.Context) error {
@@ -114,11 +106,11 @@ func (l *Log) join(ctx context.Context) error {
 		return err
 	}
 	l.warnOfSettings(info.Config)
-	l.receipts = l.nc.NewInbox()
-	if _, err := l.nc.Subscribe(l.receipts, func(*nats.Msg) { l.link.hasReceipt.Store(true) }); err != nil {
+	l.receipts = nats.NewInbox()
+	if err := l.conn.subscribe(l.receipts, func(*nats.Msg) { l.link.hasReceipt.Store(true) }); err != nil {
 		return err
 	}
-	l.nodes, err = newNodes(l.nc, l.prefix, rand.Text()[:12], l.cfg.Version, l.cfg.Heartbeat)
+	l.nodes, err = newNodes(l.conn, l.prefix, rand.Text()[:12], l.cfg.Version, l.cfg.Heartbeat)
 	if err != nil {
 		return err
 	}
@@ -133,15 +125,8 @@ func (l *Log) join(ctx context.Context) error {
 func (l *Log) subject() string     { return l.prefix + ".log" }
 func (l *Log) liveSubject() string { return l.prefix + ".live" }
 
-func (l *Log) apiPrefix() string {
-	if l.cfg.Domain == "" {
-		return jetstream.DefaultAPIPrefix
-	}
-	return "$JS." + l.cfg.Domain + ".API."
-}
-
 // api returns the subject of a JetStream request about the stream.
-func (l *Log) api(request string) string { return l.apiPrefix() + request + "." + l.stream }
+func (l *Log) api(request string) string { return l.cfg.apiPrefix() + request + "." + l.stream }
 
 // Nodes returns the list of live nodes.
 func (l *Log) Nodes() *Nodes { return l.nodes }
@@ -158,6 +143,13 @@ func (l *Log) Ready() error {
 	return nil
 }
 
+// LacksSubscriptions reports whether NATS refuses a subscription that this node needs all the
+// time. It does not block.
+func (l *Log) LacksSubscriptions() bool {
+	client := l.conn.client()
+	return client.lacksRoom.Load() || len(client.deniedSubjects()) > 0
+}
+
 // State asks the stream's leader.
 func (l *Log) State(ctx context.Context) (history.State, error) {
 	info, err := l.lookUp(ctx)
@@ -166,22 +158,17 @@ func (l *Log) State(ctx context.Context) (history.State, error) {
 	}
 	id := identify(info)
 	l.shown.CompareAndSwap(nil, &id)
-	l.maxPartBytes.Store(int64(l.partBytes(info)))
 	return history.State{
 		Boot: id.boot(), First: info.State.FirstSeq, Last: info.State.LastSeq,
-		MaxPartBytes: l.partBytes(info),
+		MaxPartBytes: l.PartBytes(),
 		MaxBytes:     max(info.Config.MaxBytes, 0), MaxAge: info.Config.MaxAge,
 		CarriesTransient: true,
 	}, nil
 }
 
-// partBytes returns the limit on the data of a message.
-func (l *Log) partBytes(info *jetstream.StreamInfo) int {
-	payload := l.nc.MaxPayload()
-	if limit := int64(info.Config.MaxMsgSize); limit > 0 {
-		payload = min(payload, limit)
-	}
-	return int(min(maxPartBytes, payload-headerRoom))
+// PartBytes implements history.RemoteLog.
+func (l *Log) PartBytes() int {
+	return int(min(maxPartBytes, l.maxMessageBytes.Load()-headerRoom))
 }
 
 // StopBeating leaves the node list with a last heartbeat, and returns its number.
@@ -204,7 +191,7 @@ func (l *Log) Close() error {
 		if !l.hasLeft.Load() {
 			_, _ = l.StopBeating(context.Background()) // without it, the others notice the silence
 		}
-		l.nc.Close()
+		l.conn.close()
 	})
 	return nil
 }

@@ -37,6 +37,7 @@ type presence struct {
 	offer
 	Reads   int           `json:"reads,omitempty"` // the latest version of groups; 1.2.0 does not say
 	Leaving bool          `json:"leaving,omitempty"`
+	Keys    issuerSet     `json:"keys,omitempty"` // see Config.Issuers; 1.9.0 does not say
 	heardAt time.Duration // Nodes.uptime at this heartbeat
 }
 
@@ -55,7 +56,7 @@ type offer struct {
 // outage of NATS none do, and a list that aged by the clock would drop live nodes.
 type Nodes struct {
 	// Immutable after construction.
-	conn                *nats.Conn
+	conn                *connection
 	prefix, id, version string
 	host                string
 	interval            time.Duration
@@ -75,14 +76,14 @@ type Nodes struct {
 }
 
 // newNodes returns an empty list. It answers requests until conn closes.
-func newNodes(conn *nats.Conn, prefix, id, version string, interval time.Duration) (*Nodes, error) {
+func newNodes(conn *connection, prefix, id, version string, interval time.Duration) (*Nodes, error) {
 	host, _ := os.Hostname() // only shown to operators
 	n := &Nodes{
 		conn: conn, prefix: prefix, id: id, host: host, version: version, interval: interval,
 		answerTimeout: answerTimeout, known: make(map[string]*presence),
 	}
 	for subject, handle := range map[string]nats.MsgHandler{n.subjectOf(id): n.onRequest, n.leaveSubject(): n.onLeave} {
-		if _, err := conn.Subscribe(subject, handle); err != nil {
+		if err := conn.subscribe(subject, handle); err != nil {
 			return nil, fmt.Errorf("subscribe to %s: %w", subject, err)
 		}
 	}
@@ -93,9 +94,10 @@ func (n *Nodes) subjectOf(id string) string { return n.prefix + ".node." + id }
 func (n *Nodes) leaveSubject() string       { return n.prefix + ".leave" }
 
 // beat returns the payload of this node's next heartbeat.
-func (n *Nodes) beat(reached uint64, o offer) []byte {
+func (n *Nodes) beat(reached uint64, o offer, issuers ...string) []byte {
 	p := presence{Node: Node{ID: n.id, Host: n.host, Version: n.version, Reached: reached}, offer: o, Leaving: n.leaving.Load()}
 	p.Reads = history.Version
+	p.Keys = newIssuerSet(issuers)
 	payload, _ := json.Marshal(p) // cannot fail for this type
 	return payload
 }
@@ -142,7 +144,7 @@ func (n *Nodes) dropSilentLocked(now time.Time) {
 func (n *Nodes) Leave() {
 	if !n.leaving.Swap(true) {
 		// The client's lock may be held by a write to a slow link. The next heartbeat says it too.
-		go func() { _ = n.conn.Publish(n.leaveSubject(), []byte(n.id)) }()
+		go func() { _ = n.conn.client().Publish(n.leaveSubject(), []byte(n.id)) }()
 	}
 }
 

@@ -94,3 +94,22 @@ func TestNodeThatStartsAfterAnOutageListsTheOthers(t *testing.T) {
 		wantListed(t, n, "a b c")
 	})
 }
+
+// Covers R4739.
+func TestOnlyAnotherLiveNodesKeysCount(t *testing.T) {
+	n, other := offlineNodes("a"), offlineNodes("b")
+	f := func(payload []byte, want bool) {
+		t.Helper()
+		n.heard(payload, time.Now())
+		if got := n.OtherHasKeys("https://second"); got != want {
+			t.Errorf("after %s: %t", payload, got)
+		}
+	}
+	f(n.beat(0, offer{}, "https://second"), false)
+	f(other.beat(0, offer{}, "https://first"), false)
+	f(other.beat(0, offer{}, "https://first", "https://second"), true)
+	f(other.beat(0, offer{}), false)
+	f([]byte(`{"id":"b","keys":"AAAA"}`), false)
+	other.leaving.Store(true)
+	f(other.beat(0, offer{}, "https://second"), false)
+}

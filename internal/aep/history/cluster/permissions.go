@@ -57,12 +57,13 @@ func (l *Log) checkPermissions() error {
 // findDenied returns the permissions that the server refuses. If there are none, it takes one
 // round trip. Otherwise it tries them one by one, because the client keeps only its last error.
 func (l *Log) findDenied(all []permission) (denied []permission, _ error) {
-	reported, err := l.try(all...)
+	client := l.conn.client()
+	reported, err := client.try(all...)
 	if reported == nil {
 		return nil, err
 	}
 	for _, p := range all {
-		reported, err := l.try(p)
+		reported, err := client.try(p)
 		if err != nil {
 			return nil, err
 		}
@@ -75,33 +76,33 @@ func (l *Log) findDenied(all []permission) (denied []permission, _ error) {
 
 // try uses some permissions, and returns the last error that the connection has reported
 // meanwhile, or nil. A refusal precedes the answer to a flush.
-func (l *Log) try(permissions ...permission) (reported, err error) {
-	before := l.nc.LastError()
+func (c *client) try(permissions ...permission) (reported, err error) {
+	before := c.LastError()
 	for _, p := range permissions {
-		if err := l.probe(p); err != nil {
+		if err := c.probe(p); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}
 	}
-	if err := l.nc.FlushTimeout(requestTimeout); err != nil {
+	if err := c.FlushTimeout(requestTimeout); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	if after := l.nc.LastError(); !errors.Is(after, before) {
+	if after := c.LastError(); !errors.Is(after, before) {
 		return after, nil
 	}
 	return nil, nil
 }
 
 // probe uses a permission without any effect, and does not wait for the server.
-func (l *Log) probe(p permission) error {
+func (c *client) probe(p permission) error {
 	rest := "probe"
 	if strings.HasPrefix(p.subject, nats.InboxPrefix) {
 		rest = rand.Text()
 	}
 	subject := strings.NewReplacer("*", "probe", ">", rest).Replace(p.subject)
 	if p.verb == publishTo {
-		return l.nc.PublishMsg(newProbe(subject))
+		return c.PublishMsg(newProbe(subject))
 	}
-	sub, err := l.nc.SubscribeSync(subject)
+	sub, err := c.SubscribeSync(subject)
 	if err != nil {
 		return err
 	}

@@ -60,9 +60,9 @@ func TestReadTellsExpiryFromTrim(t *testing.T) {
 	}
 	check()
 
-	before := r.nc.Stats().InMsgs
-	if r.expectRead(one, one, 0, "one"); r.nc.Stats().InMsgs != before+1 {
-		t.Errorf("one batch cost %d answers", r.nc.Stats().InMsgs-before)
+	before := r.conn.client().Stats().InMsgs
+	if r.expectRead(one, one, 0, "one"); r.conn.client().Stats().InMsgs != before+1 {
+		t.Errorf("one batch cost %d answers", r.conn.client().Stats().InMsgs-before)
 	}
 	if _, err := r.Read(t.Context(), last+1, last+9, 1); !errors.Is(err, history.ErrReplaced) {
 		t.Errorf("beyond the end, Read returned %v, want ErrReplaced", err)

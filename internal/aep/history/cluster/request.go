@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/nats-io/nats.go"
 )
 
 // maxRequestTime bounds a request on a link that keeps moving. The client also needs some
@@ -18,13 +16,13 @@ const maxRequestTime = time.Hour
 // A connection keeps its order, so a ping tells where a request is. The first pong shows that the
 // server has the request. The second follows whatever the server has answered by then. A request
 // that takes less than half of requestTimeout needs no ping.
-func awaitAnswer(ctx context.Context, nc *nats.Conn, d time.Duration) (context.Context, context.CancelFunc) {
+func (c *client) awaitAnswer(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancelDeadline := context.WithTimeout(ctx, maxRequestTime)
 	ctx, end := context.WithCancelCause(ctx)
 	const beforePing = requestTimeout / 2
 	timer := time.AfterFunc(beforePing, func() {
-		if nc.IsConnected() && nc.FlushWithContext(ctx) == nil && sleep(ctx, d-beforePing) && nc.IsConnected() {
-			_ = nc.FlushWithContext(ctx) // fails if the connection ends, and the answer with it
+		if c.IsConnected() && c.FlushWithContext(ctx) == nil && sleep(ctx, d-beforePing) && c.IsConnected() {
+			_ = c.FlushWithContext(ctx) // fails if the connection ends, and the answer with it
 		}
 		end(context.DeadlineExceeded)
 	})

@@ -66,7 +66,7 @@ func (r rig) state() (state history.State) {
 func (r rig) admin(change func(jetstream.Stream) error) {
 	r.t.Helper()
 	poll.NoError(r.t, func() error {
-		stream, err := r.js.Stream(r.t.Context(), r.stream)
+		stream, err := r.conn.client().js.Stream(r.t.Context(), r.stream)
 		if err != nil {
 			return err
 		}
@@ -79,7 +79,7 @@ func (r rig) edit(change func(*jetstream.StreamConfig)) {
 	r.admin(func(s jetstream.Stream) error {
 		config := s.CachedInfo().Config
 		change(&config)
-		_, err := r.js.UpdateStream(r.t.Context(), config)
+		_, err := r.conn.client().js.UpdateStream(r.t.Context(), config)
 		return err
 	})
 }

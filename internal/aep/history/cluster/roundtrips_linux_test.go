@@ -73,9 +73,9 @@ func TestLoadTakesFewRequests(t *testing.T) {
 	x := item("x", []byte("x"))
 	f := func(when string, most uint64) {
 		t.Helper()
-		before := r.nc.Stats().OutMsgs
+		before := r.conn.client().Stats().OutMsgs
 		r.expectLoad(nil, x)
-		if n := r.nc.Stats().OutMsgs - before; n > most {
+		if n := r.conn.client().Stats().OutMsgs - before; n > most {
 			t.Errorf("%d requests %s, want at most %d", n, when, most)
 		}
 	}

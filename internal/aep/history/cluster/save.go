@@ -84,7 +84,7 @@ func (l *Log) store(ctx context.Context, d *draft, number uint64) error {
 	if info.State.LastSeq < number || !l.turns.continues(d.epoch, identify(info)) {
 		return history.ErrReplaced
 	}
-	size := min(maxPieceBytes, l.partBytes(info)-linkBytes)
+	size := min(maxPieceBytes, l.PartBytes()-linkBytes)
 	if size <= 0 {
 		return errors.New("the stream's max_msg_size is too small")
 	}

@@ -237,7 +237,7 @@ func TestANodeThatWasIdleInAnOutageReadsBeforeItAppends(t *testing.T) {
 	link.Cut()
 	poll.NoError(t, func() error { return eraser.Erase("a") })
 	link.Mend()
-	poll.Until(t, "the node is back", func() bool { return log.nc.Stats().Reconnects > 0 && log.nc.IsConnected() })
+	poll.Until(t, "the node is back", func() bool { return log.conn.client().Stats().Reconnects > 0 && log.conn.client().IsConnected() })
 	former := n.enqueue("a1", 0)
 	n.Flush()
 	poll.Until(t, "the writer has begun", func() bool { return n.Stats().StalledFor > 100*time.Millisecond })

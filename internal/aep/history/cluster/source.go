@@ -17,7 +17,7 @@ func OpenSource(ctx context.Context, cfg Config) (history.Source, error) {
 		return nil, err
 	}
 	if _, err := l.find(ctx, l.stream); err != nil {
-		l.nc.Close()
+		l.conn.close()
 		return nil, fmt.Errorf("open the JetStream stream %q (SLUICE_CLUSTER_NAME): %w", l.stream, err)
 	}
 	return source{l}, nil
@@ -25,6 +25,6 @@ func OpenSource(ctx context.Context, cfg Config) (history.Source, error) {
 
 // Close implements history.Source.
 func (s source) Close() error {
-	s.nc.Close()
+	s.conn.close()
 	return nil
 }

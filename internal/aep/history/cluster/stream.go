@@ -53,9 +53,20 @@ func (l *Log) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.maxBytes.Store(info.Config.MaxBytes)
+	l.noteLimits(info.Config)
 	l.checkVersions(info)
 	return info, nil
+}
+
+// noteLimits keeps the limits that a commit must fit. The follower looks the stream up at each
+// heartbeat and reconnect, so they stay current.
+func (l *Log) noteLimits(config jetstream.StreamConfig) {
+	messageBytes := l.conn.client().MaxPayload()
+	if config.MaxMsgSize > 0 {
+		messageBytes = min(messageBytes, int64(config.MaxMsgSize))
+	}
+	l.maxMessageBytes.Store(messageBytes)
+	l.maxBytes.Store(config.MaxBytes)
 }
 
 // fromLeader returns the state that came with a stream. During an election a replica may
@@ -69,9 +80,17 @@ func fromLeader(stream jetstream.Stream) (*jetstream.StreamInfo, error) {
 }
 
 func (l *Log) find(ctx context.Context, name string) (jetstream.Stream, error) {
-	ctx, cancel := awaitAnswer(ctx, l.nc, requestTimeout)
+	client := l.conn.client()
+	ctx, cancel := client.awaitAnswer(ctx, requestTimeout)
 	defer cancel()
-	return l.js.Stream(ctx, name)
+	return client.js.Stream(ctx, name)
+}
+
+func (l *Log) createStream(ctx context.Context, config jetstream.StreamConfig) (jetstream.Stream, error) {
+	client := l.conn.client()
+	ctx, cancel := client.awaitAnswer(ctx, requestTimeout)
+	defer cancel()
+	return client.js.CreateStream(ctx, config)
 }
 
 // create makes the stream, unless one in another domain has its subject (R864).
@@ -83,9 +102,7 @@ func (l *Log) create(ctx context.Context) (jetstream.Stream, error) {
 		}
 		return stream, err
 	}
-	ctx, cancel := awaitAnswer(ctx, l.nc, requestTimeout)
-	defer cancel()
-	stream, err := l.js.CreateStream(ctx, jetstream.StreamConfig{
+	stream, err := l.createStream(ctx, jetstream.StreamConfig{
 		Name:               l.stream,
 		Description:        "History of a Sluice cluster",
 		Subjects:           []string{l.subject()},
@@ -101,19 +118,23 @@ func (l *Log) create(ctx context.Context) (jetstream.Stream, error) {
 		Metadata:           map[string]string{keyID: rand.Text()},
 	})
 	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another node was faster
-		return l.js.Stream(ctx, l.stream)
+		return l.find(ctx, l.stream)
+	}
+	if errorCode(err) == codeInvalidJSON { // it does not know allow_atomic
+		return nil, fmt.Errorf("create it%s: %w", l.upgradeAdvice(), err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("create it with %d bytes (SLUICE_HISTORY) and %d replicas (SLUICE_CLUSTER_REPLICAS) on NATS %s (use %s): %w",
-			l.cfg.MaxBytes, l.replicas(), l.nc.ConnectedServerVersion(), minimumVersion, err)
+		return nil, fmt.Errorf("create it with %d bytes (SLUICE_HISTORY) and %d replicas (SLUICE_CLUSTER_REPLICAS): %w",
+			l.cfg.MaxBytes, l.replicas(), err)
 	}
 	l.cfg.Logger.Info("created the JetStream stream", "stream", l.stream, "replicas", stream.CachedInfo().Config.Replicas)
 	return stream, nil
 }
 
 func (l *Log) replicas() int {
+	client := l.conn.client()
 	// The name is also empty while the client is disconnected.
-	if l.nc.ConnectedClusterName() == "" && l.nc.IsConnected() {
+	if client.ConnectedClusterName() == "" && client.IsConnected() {
 		return cmp.Or(l.cfg.Replicas, 1)
 	}
 	return cmp.Or(l.cfg.Replicas, 3)
@@ -126,8 +147,9 @@ func (l *Log) raiseGeneration(ctx context.Context, config jetstream.StreamConfig
 		config.Metadata = map[string]string{}
 	}
 	config.Metadata[keyGeneration] = strconv.Itoa(old.generation + 1)
-	ctx, cancel := awaitAnswer(ctx, l.nc, requestTimeout)
+	client := l.conn.client()
+	ctx, cancel := client.awaitAnswer(ctx, requestTimeout)
 	defer cancel()
-	_, err := l.js.UpdateStream(ctx, config)
+	_, err := client.js.UpdateStream(ctx, config)
 	return err
 }

@@ -26,7 +26,7 @@ func (l *Log) Outdated() bool {
 // follower looks the stream up at each heartbeat, so this also sees a new leader, and the
 // server after a reconnection. Only NATS's system account could ask the other servers.
 func (l *Log) checkVersions(info *jetstream.StreamInfo) {
-	versions := []string{info.Config.Metadata[keyServerVersion], l.nc.ConnectedServerVersion()}
+	versions := []string{info.Config.Metadata[keyServerVersion], l.conn.client().ConnectedServerVersion()}
 	var version string
 	if i := slices.IndexFunc(versions, func(v string) bool { return faultsOf(v) != "" }); i >= 0 {
 		version = versions[i]
@@ -37,6 +37,17 @@ func (l *Log) checkVersions(info *jetstream.StreamInfo) {
 		l.cfg.Logger.Warn("a NATS server is too old; upgrade all of them to "+minimumVersion,
 			"version", version, "reason", faultsOf(version))
 	}
+}
+
+// upgradeAdvice returns a remark for an error if the connected server is too old to have atomic
+// batches, and otherwise "".
+func (l *Log) upgradeAdvice() string {
+	version := l.conn.client().ConnectedServerVersion()
+	var major, minor int
+	if _, err := fmt.Sscanf(version, "%d.%d", &major, &minor); err != nil || slices.Compare([]int{major, minor}, []int{2, 12}) >= 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (NATS %s has no atomic batches: use %s)", version, minimumVersion)
 }
 
 // faultsOf says how a server of that version can fail under the relay's use. It returns ""

@@ -93,11 +93,11 @@ func TestAnOldServerIsAcceptedWithAWarningAlsoAfterAReconnection(t *testing.T) {
 	}
 
 	version.Store("2.14.3")
-	r.nc.ForceReconnect()
-	poll.Until(t, "the upgrade is noticed", func() bool { return r.nc.ConnectedServerVersion() == "2.14.3" && !r.Outdated() })
+	r.conn.client().ForceReconnect()
+	poll.Until(t, "the upgrade is noticed", func() bool { return r.conn.client().ConnectedServerVersion() == "2.14.3" && !r.Outdated() })
 
 	version.Store("2.14.2")
-	r.nc.ForceReconnect()
+	r.conn.client().ForceReconnect()
 	poll.Until(t, "the older server is noticed", func() bool { return r.Outdated() && warnings.count.Load() >= 2 })
 }
 
@@ -117,11 +117,11 @@ func TestAnOldLeaderBehindANewServerIsNoticed(t *testing.T) {
 	t.Parallel()
 	r := openRig(t, testConfig(natstest.Start(t, 1)))
 	if r.Outdated() {
-		t.Fatalf("NATS %s counts as outdated", r.nc.ConnectedServerVersion())
+		t.Fatalf("NATS %s counts as outdated", r.conn.client().ConnectedServerVersion())
 	}
-	r.stop() // the heartbeat reads r.js
+	r.stop() // the heartbeat reads the client's js
 	r.beating.Wait()
-	r.js = oldLeader{r.js}
+	r.conn.client().js = oldLeader{r.conn.client().js}
 	r.state()
 	if !r.Outdated() {
 		t.Error("the leader's version went unnoticed")

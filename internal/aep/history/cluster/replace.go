@@ -1,0 +1,159 @@
+package cluster
+
+import (
+	"errors"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+const (
+	minReconnectWait = 250 * time.Millisecond
+	maxReconnectWait = 20 * time.Second
+	// soundConnection is how long a connection must last to end a run of refusals. It exceeds
+	// maxReconnectWait, for which a client without room stays connected.
+	soundConnection = 2 * maxReconnectWait
+	// maxKnownServers bounds the addresses that one client inherits from another.
+	maxKnownServers = 64
+)
+
+// keepOpen replaces each client that has closed, or that lacks room for its subscriptions.
+//
+// A reconnect would not mend the latter for certain. The client subscribes again in any order, and
+// also to the inboxes of lost answers. A new client makes only the lasting subscriptions.
+func (c *connection) keepOpen() {
+	for {
+		select {
+		case <-c.ctx.Done():
+			return
+		case <-c.trouble:
+		}
+		old := c.client()
+		isSpent := func() bool { return old.IsClosed() || old.lacksRoom.Load() }
+		if isSpent() {
+			c.backoff.noteRefused(true)
+		}
+		for c.client() == old && isSpent() && sleep(c.ctx, c.backoff.next()) && isSpent() {
+			if err := c.replace(old); err != nil && !c.isClosed() {
+				c.noteFailure(err)
+			}
+		}
+	}
+}
+
+func (c *connection) signalTrouble() {
+	select {
+	case c.trouble <- struct{}{}:
+	default:
+	}
+}
+
+// checkRoom follows a client's lasting subscriptions, and waits for the server. If the connection
+// ends meanwhile, the next one is checked.
+func (c *connection) checkRoom(client *client) {
+	if isAtLimit, err := client.isAtLimit(); err == nil {
+		client.lacksRoom.Store(isAtLimit)
+		c.signalTrouble()
+	}
+}
+
+// replace tries once to make a new client the current one.
+func (c *connection) replace(old *client) error {
+	if !old.IsClosed() {
+		c.noteEnd(nats.ErrMaxSubscriptionsExceeded)
+		old.Close() // first, or both would get each request
+	}
+	next, err := c.dial(c.cfg.URL)
+	if known := old.Servers(); err != nil && len(known) > strings.Count(c.cfg.URL, ",")+1 {
+		c.log.failed(err)
+		next, err = c.dial(strings.Join(known[:min(len(known), maxKnownServers)], ",")) // the servers have named others
+	}
+	if err != nil {
+		return err
+	}
+	next.earlierReconnects = c.reconnects() + 1
+	c.log.connected(next.ConnectedAddr())
+	c.adopt(next)
+	if c.isClosed() {
+		next.Close()
+	}
+	return nil
+}
+
+// adopt makes the lasting subscriptions before anybody else can use the client, so that they get
+// whatever room there is. The calls fail only if the client has closed, and it is then replaced.
+func (c *connection) adopt(next *client) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// The client subscribes to all answers at its first request.
+	_, _ = next.Request(c.cfg.apiPrefix()+"STREAM.INFO."+c.cfg.Name, nil, 0)
+	for subject, handle := range c.handlers {
+		_ = next.subscribe(subject, handle)
+	}
+	if c.liveSubject != "" {
+		next.subscribeLive(c.liveSubject)
+	}
+	c.checkRoom(next)
+	c.current.Store(next)
+}
+
+// noteEnd takes why a connection has ended.
+func (c *connection) noteEnd(err error) {
+	c.backoff.noteEnd()
+	c.log.disconnected(err)
+}
+
+// noteFailure takes why an attempt to connect has failed.
+func (c *connection) noteFailure(err error) {
+	isUnreachable := errors.Is(markUnavailable(err), ErrUnavailable)
+	c.backoff.noteRefused(!isUnreachable)
+	c.log.failed(err)
+}
+
+// backoff is the wait before an attempt to connect (R4737). It doubles while NATS refuses or closes
+// new connections. It stays short while NATS cannot be reached, which costs NATS nothing, so that a
+// node is back as soon as NATS is. The zero value is ready. Any goroutine.
+type backoff struct {
+	mu sync.Mutex
+	// Guarded by mu.
+	isRefused   bool          // the latest attempt was
+	wait        time.Duration // after the previous refusal; 0 if a connection has lasted since
+	connectedAt time.Time     // zero without a connection
+}
+
+func (b *backoff) next() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	wait := minReconnectWait
+	if b.isRefused {
+		b.wait = min(max(2*b.wait, minReconnectWait), maxReconnectWait)
+		wait = b.wait
+	}
+	// Nodes that have lost NATS together do not all return at once.
+	return min(wait+rand.N(minReconnectWait/2), maxReconnectWait)
+}
+
+func (b *backoff) noteRefused(isRefused bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.isRefused = isRefused
+}
+
+func (b *backoff) noteConnected() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.isRefused = false
+	b.connectedAt = time.Now()
+}
+
+func (b *backoff) noteEnd() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.connectedAt.IsZero() && time.Since(b.connectedAt) > soundConnection {
+		b.wait = 0
+	}
+	b.connectedAt = time.Time{}
+}
