@@ -48,7 +48,7 @@ func surfaceMetrics() (m report.Metrics) {
 	aep.SummaryMetrics(&m, 831, 0.75, true)
 	aep.PushMetrics(&m, push.Counters{Devices: 821, Sent: 822, Failed: 823, Gone: 824, Dropped: 825})
 	aep.ClusterMetrics(&m, 2, 3, 812*time.Second)
-	aep.NATSMetrics(&m, true)
+	aep.NATSMetrics(&m, true, true)
 	aep.BucketMetrics(&m, history.Stats{HasBucket: true, BucketFull: true})
 	sync.Metrics(&m,
 		syncserver.Counters{

@@ -93,7 +93,7 @@ func (r *running) metrics(m *report.Metrics) {
 	if nodes := r.nodes(); nodes != nil {
 		ClusterMetrics(m, len(nodes.List()), r.Hub().UnlimitedFleets(), min(nodes.Silence(), time.Since(r.host.Started)))
 		BucketMetrics(m, h.journal.Stats())
-		NATSMetrics(m, h.cluster.Outdated())
+		NATSMetrics(m, h.cluster.Outdated(), h.cluster.LacksSubscriptions())
 	}
 }
 
@@ -222,9 +222,10 @@ func ClusterMetrics(m *report.Metrics, nodes, unlimitedFleets int, silence time.
 	m.Gauge("sluice_cluster_unlimited_fleets", "Fleets without bytes_per_second, which can push the others out of the stream. 0 if there is only one fleet.", unlimitedFleets)
 }
 
-// NATSMetrics adds what this node knows of the versions of its NATS servers (R4420).
-func NATSMetrics(m *report.Metrics, outdated bool) {
+// NATSMetrics adds what this node knows of its NATS servers (R4420, R4738).
+func NATSMetrics(m *report.Metrics, outdated, lacksSubscriptions bool) {
 	m.Gauge("sluice_cluster_nats_outdated", "1 if this node's NATS server or the stream's leader is older than the minimum version, otherwise 0.", outdated)
+	m.Gauge("sluice_cluster_subscriptions_refused", "1 while NATS refuses a subscription that this node needs, otherwise 0.", lacksSubscriptions)
 }
 
 // BucketMetrics adds the state of a cluster's bucket (R3041).

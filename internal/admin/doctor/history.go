@@ -30,6 +30,9 @@ const adviceBytes = `set bytes_per_second, such as "100KiB", under [fleet_defaul
 
 const adviceOldNATS = `upgrade every server to NATS 2.14.3 or later, or 2.12.12 or a later 2.12; the log names the version, after "too old"`
 
+const adviceSubscriptions = `give the NATS user the subjects that the log names after "NATS refuses a subscription", ` +
+	"and a max_subscriptions of at least 8; the node needs no restart"
+
 // checkHistory says where the relay keeps events, and whether that works.
 func (d *doctor) checkHistory(context.Context) finding {
 	m := d.metrics
@@ -59,6 +62,10 @@ func (d *doctor) checkHistory(context.Context) finding {
 	if isOutdated {
 		seen += "; a NATS server is too old, and can deadlock or crash under the relay's reads and atomic batches"
 	}
+	isRefused := m["sluice_cluster_subscriptions_refused"] == 1
+	if isRefused {
+		seen += "; NATS refuses subscriptions of this node, so storing, delivery or commands may be slow or fail"
+	}
 	if m["sluice_history_wal_full"] == 1 {
 		return fail(seen+"; nothing can be stored, because a long read has used up the room for the write-ahead log", adviceLongRead)
 	}
@@ -66,13 +73,21 @@ func (d *doctor) checkHistory(context.Context) finding {
 		return fail(fmt.Sprintf("%s; nothing could be stored for %.0f s", seen, stalled), adviceHistory)
 	}
 	found := d.checkHistoryLosses(seen, known && reach < age/shortReach)
-	switch {
-	case !isOutdated:
-		return found
-	case found.verdict == OK:
-		return warn(seen, adviceOldNATS)
+	if isRefused {
+		found = alsoWarn(found, adviceSubscriptions)
 	}
-	return warn(found.seen, adviceOldNATS+"; also "+found.advice)
+	if isOutdated {
+		found = alsoWarn(found, adviceOldNATS)
+	}
+	return found
+}
+
+// alsoWarn makes a finding a warning, and puts more advice before any that it has.
+func alsoWarn(found finding, advice string) finding {
+	if found.verdict != OK {
+		advice += "; also " + found.advice
+	}
+	return warn(found.seen, advice)
 }
 
 // checkHistoryLosses adds to seen the first sign that a working history loses events, or may.

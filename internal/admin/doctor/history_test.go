@@ -35,6 +35,24 @@ func TestHistoryVerdicts(t *testing.T) {
 	f(durable+"sluice_history_timeouts_total 2", Warn, "timed out: 2")
 }
 
+// Covers R4738.
+func TestARefusedSubscriptionHidesNoOtherWarning(t *testing.T) {
+	f := func(metrics string, verdict Verdict, texts ...string) {
+		t.Helper()
+		d := &doctor{metrics: readMetrics("sluice_history_limit_bytes 1024\nsluice_cluster_subscriptions_refused 1\n" + metrics)}
+		got := d.checkHistory(t.Context())
+		for _, text := range append(texts, "refuses subscriptions") {
+			if got.verdict != verdict || !strings.Contains(got.seen+got.advice, text) {
+				t.Errorf("%q: %+v, want %v with %q", metrics, got, verdict, text)
+			}
+		}
+	}
+	f("", Warn, adviceSubscriptions)
+	f("sluice_cluster_unlimited_fleets 2\nsluice_cluster_nats_outdated 1", Warn,
+		"push the others", "too old", adviceSubscriptions, adviceBytes, adviceOldNATS)
+	f("sluice_cluster_silence_seconds 8", Fail, "for 8 s")
+}
+
 // Covers R2825.
 func TestALongReadIsNamed(t *testing.T) {
 	f := func(metrics string, verdict Verdict, isNamed bool) {

@@ -81,7 +81,7 @@ func (d *doctor) stopped(ctx context.Context) bool {
 	return a.status == http.StatusBadGateway || a.status == http.StatusServiceUnavailable
 }
 
-const adviceUnready = "the relay is starting or shutting down, is overloaded, or cannot write a store: see its log, the disk of SLUICE_DATA and, in a cluster, NATS"
+const adviceUnready = "the relay is starting or shutting down, is overloaded, lacks signing keys, or cannot write a store: see its log, the disk of SLUICE_DATA and, in a cluster, NATS"
 
 // checkReady asks for readiness on the relay's own port.
 func (d *doctor) checkReady(ctx context.Context) finding {
