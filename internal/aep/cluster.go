@@ -61,7 +61,7 @@ func (r *running) clusterConfig() cluster.Config {
 		User: c.User, Password: c.Password.Reveal(), Token: c.Token.Reveal(), CredentialsFile: c.CredsFile,
 		CAFile: c.CAFile, CertFile: c.CertFile, KeyFile: c.KeyFile,
 		MaxBytes: h.MaxBytes, MaxAge: h.MaxAge, Sync: h.Sync,
-		Version: r.host.Version, Logger: r.host.Log,
+		Issuers: r.keyedIssuers, Version: r.host.Version, Logger: r.host.Log,
 	}
 }
 

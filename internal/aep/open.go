@@ -48,6 +48,7 @@ type running struct {
 	// Atomic.
 	history     atomic.Pointer[historyParts] // nil without a log, and until it is open
 	clock       outageClock
+	keys        keyGate
 	catchUp     atomic.Pointer[report.CatchUp] // of the latest sample; nil before the first
 	reloadRatio atomic.Uint64                  // of the latest sample, as the bits of a float64
 
@@ -72,6 +73,7 @@ func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 	switch {
 	case m.Cluster.Enabled():
 		hooks.Restore, hooks.About = r.restore, "This relay is a node of a cluster. Events survive a restart."
+		hooks.Draining = r.announceDrain
 	case m.History.Enabled():
 		hooks.Restore, hooks.About = r.restore, "Events are stored on disk and survive a restart."
 		if err := h.CheckData(historystore.FileName); err != nil {
@@ -176,10 +178,14 @@ func (r *running) Ready() error {
 	if !r.Surface.Ready() {
 		return errIngest
 	}
-	if h := r.history.Load(); h != nil && h.store != nil {
+	switch h := r.history.Load(); {
+	case h == nil:
+		return nil
+	case h.cluster != nil:
+		return r.keysReady(h.cluster)
+	default:
 		return surface.StoreFailure(h.store.Failure())
 	}
-	return nil
 }
 
 // Stop implements surface.Surface.

@@ -62,6 +62,9 @@ func (r *running) checkOutage() {
 	} else {
 		c.unready.Store(0)
 	}
+	if h.cluster != nil && !r.keys.isOpen.Load() {
+		_ = r.Ready() // opens the gate even if nobody probes
+	}
 	o := r.outage()
 	o.Refuses = o.Refuses && c.unready.Load()%unreadyTicks == 0 // each time visits all connections
 	r.Announce(o)

@@ -154,7 +154,7 @@ func (r *Relay) makeHost(version string) error {
 		HasToken: c.HasToken(), Loopback: c.Loopback(), Named: c.Named,
 		DataDir: c.Data, CheckData: r.checkData, StoreOpened: raiseMaxProcs,
 		EraseFleet: r.eraseFleet, FinishErasures: r.erasures.finish,
-		Stopped: r.served, Fail: r.fail,
+		Ready: r.Ready, Stopped: r.served, Fail: r.fail,
 	}
 	return nil
 }

@@ -57,6 +57,11 @@ func (r *Relay) Hurry() { r.hurryOnce.Do(func() { close(r.hurry) }) }
 func (r *Relay) shutdown(ctx context.Context) error {
 	// Readiness fails from here on, but the relay serves until load balancers have noticed.
 	r.draining.Store(true)
+	for _, s := range r.surfaces {
+		if s.Draining != nil {
+			s.Draining()
+		}
+	}
 	r.delay(ctx)
 	r.closing.Store(true)
 	r.server.StopAccepting()

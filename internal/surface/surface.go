@@ -153,6 +153,8 @@ type Hooks struct {
 	Restore func(context.Context) error
 	// Start runs after that, just before the relay serves.
 	Start func() error
+	// Draining is called when a shutdown makes the relay unready, before the phases. It must not block.
+	Draining func()
 	// Resolve claims paths that no route matches exactly. It returns the Path of
 	// a route, any other text for a path of the surface that has no route, or nil.
 	Resolve func(path []byte) []byte
@@ -233,6 +235,8 @@ type Host struct {
 	EraseFleet     func(fleet string, at time.Time)
 	FinishErasures func() error
 
+	// Ready returns why the relay should get no traffic, or nil. It never blocks.
+	Ready func() error
 	// Stopped is closed when the loops have ended.
 	Stopped <-chan struct{}
 	// Fail shuts the relay down at once, with an error.
