@@ -186,12 +186,14 @@ func TestTheLogNamesWhyAReconnectFails(t *testing.T) {
 
 	ca, dir := testcert.NewCA(), t.TempDir()
 	cert, key := ca.Issue(time.Now().Add(time.Hour), "127.0.0.1").Write(dir)
-	c = natstest.Start(t, 1, account, fmt.Sprintf("tls {cert_file: %q, key_file: %q}", cert, key))
+	c = natstest.Start(t, 1, account, "max_connections: 100", fmt.Sprintf("tls {cert_file: %q, key_file: %q}", cert, key))
 	cfg := testConfig(c)
 	cfg.CAFile = dir + "/ca.pem"
 	if err := os.WriteFile(cfg.CAFile, ca.PEM, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	f("before the TLS handshake: maximum connections", c, cfg, func(s *natstest.Server) { s.Reload("max_connections: 100", "max_connections: -1") })
+	c.Reload("max_connections: -1", "max_connections: 100")
 	f("unknown authority", c, cfg, func(s *natstest.Server) {
 		testcert.NewCA().Issue(time.Now().Add(time.Hour), "127.0.0.1").Write(dir)
 		s.Reload("#limits", "")

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"crypto/tls"
+	"errors"
 	"log/slog"
 	"regexp"
 	"sync"
@@ -35,7 +37,12 @@ func (l *connectionLog) disconnected(err error) {
 }
 
 func (l *connectionLog) failed(err error) {
-	l.noteWarning(l.warn("cannot reconnect to NATS; trying again", "error", err.Error(), 1))
+	cause := err.Error()
+	// A full server says so in plain text, of which the TLS handshake keeps five bytes.
+	if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && string(record.RecordHeader[:]) == "-ERR " {
+		cause = "NATS refuses before the TLS handshake: maximum connections exceeded, or its TLS connection_rate_limit"
+	}
+	l.noteWarning(l.warn("cannot reconnect to NATS; trying again", "error", cause, 1))
 }
 
 func (l *connectionLog) connected(server string) {
