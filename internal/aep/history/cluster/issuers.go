@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"slices"
+	"time"
 )
 
 const (
@@ -34,6 +35,18 @@ func (s issuerSet) has(tag []byte) bool {
 		}
 	}
 	return false
+}
+
+// inheritKeys lets a node keep its keys for a while after it has been silent for that long. Its
+// first heartbeats after an outage of NATS name none, because it is not ready until they come back.
+func (p *presence) inheritKeys(old *presence, while time.Duration) {
+	p.keysUntil = old.keysUntil
+	if p.LastBeat.Sub(old.LastBeat) >= while {
+		p.keysUntil = p.heardAt + while
+	}
+	if len(p.Keys) == 0 && p.heardAt < p.keysUntil {
+		p.Keys = old.Keys
+	}
 }
 
 // OtherHasKeys reports whether another live node has an issuer's signing keys, and is ready.

@@ -39,6 +39,8 @@ type presence struct {
 	Leaving bool          `json:"leaving,omitempty"`
 	Keys    issuerSet     `json:"keys,omitempty"` // see Config.Issuers; 1.9.0 does not say
 	heardAt time.Duration // Nodes.uptime at this heartbeat
+	// keysUntil is the Nodes.uptime up to which it keeps its Keys; see inheritKeys.
+	keysUntil time.Duration
 }
 
 // offer is what a heartbeat says about checkpoints. Version 1.0.0 ignores it.
@@ -121,6 +123,7 @@ func (n *Nodes) heard(payload []byte, stored time.Time) {
 	}
 	if old := n.known[p.ID]; old != nil {
 		p.Leaving = p.Leaving || old.Leaving // the notice can overtake a heartbeat
+		p.inheritKeys(old, silentBeats*n.interval)
 	} else if len(n.known) >= maxNodes {
 		n.overflowed = time.Now()
 		return

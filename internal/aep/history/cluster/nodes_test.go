@@ -113,3 +113,18 @@ func TestOnlyAnotherLiveNodesKeysCount(t *testing.T) {
 	other.leaving.Store(true)
 	f(other.beat(0, offer{}, "https://second"), false)
 }
+
+// Covers R4739.
+func TestANodeKeepsItsKeysThroughAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := offlineNodes("a")
+		n.heard(offlineNodes("b").beat(0, offer{}, "issuer"), time.Now())
+		time.Sleep(time.Minute)
+		for i := range silentBeats + 1 {
+			n.round("b", "a") // b is not ready
+			if got := n.OtherHasKeys("issuer"); got != (i < silentBeats) {
+				t.Errorf("at heartbeat %d after the outage: %t", i, got)
+			}
+		}
+	})
+}
