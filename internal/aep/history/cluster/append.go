@@ -124,6 +124,7 @@ func (l *Log) checkSize(batches []history.NewBatch) error {
 		}
 	}
 	if parts > maxParts {
+		l.conn.wasTooLarge.Store(true)
 		return fmt.Errorf("%w: they need more than %d messages (max_payload of the NATS server)", history.ErrTooLarge, maxParts)
 	}
 	if limit := l.maxBytes.Load() / 2; limit > 0 && size > limit {
@@ -138,6 +139,7 @@ func (l *Log) checkLengths(messages []*nats.Msg) error {
 	limit := l.maxMessageBytes.Load()
 	for _, m := range messages {
 		if int64(m.Size()-len(m.Subject)) > limit {
+			l.conn.wasTooLarge.Store(true)
 			return fmt.Errorf("%w: NATS takes only %d bytes (max_payload, or the stream's max_msg_size)", history.ErrLongPart, limit)
 		}
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"regexp"
@@ -35,6 +36,7 @@ type client struct {
 
 	// Atomic.
 	live      atomic.Pointer[nats.Subscription] // nil unless Follow runs; calls on nil fail
+	tlsName   atomic.Pointer[string]            // see noteTLSName
 	lacksRoom atomic.Bool                       // a limit may have refused a lasting subscription
 
 	mu sync.Mutex
@@ -98,11 +100,13 @@ func (c *client) deniedSubjects() []string {
 // isAtLimit reports whether a limit on subscriptions has refused any that the client has just
 // made, or leaves no room for the answer to a heartbeat. Such a refusal names no subject. But if
 // there was one, a further subscription is refused too, and that is then the last error.
-func (c *client) isAtLimit() (bool, error) {
+func (c *client) isAtLimit(ctx context.Context) (bool, error) {
 	if err := c.probe(permission{verb: subscribeTo, subject: c.NewInbox()}); err != nil {
 		return false, err
 	}
-	if err := c.FlushTimeout(maxRequestTime); err != nil {
+	ctx, cancel := c.awaitAnswer(ctx, requestTimeout)
+	defer cancel()
+	if err := c.FlushWithContext(ctx); err != nil {
 		return false, err
 	}
 	return errors.Is(c.LastError(), nats.ErrMaxSubscriptionsExceeded), nil

@@ -28,8 +28,11 @@ type connection struct {
 	trouble chan struct{} // signalled when the client may have to be replaced
 
 	current atomic.Pointer[client]
-	backoff backoff
-	log     connectionLog
+	isKept  atomic.Bool // by keepWorking; a source's is not
+	// wasTooLarge is set when a commit exceeds the limits, one of which may have risen unnoticed.
+	wasTooLarge atomic.Bool
+	backoff     backoff
+	log         connectionLog
 
 	mu sync.Mutex // held while a new client subscribes, so that it misses no change
 	// Guarded by mu.
@@ -46,11 +49,12 @@ func connect(cfg Config, link *netLink) (*connection, error) {
 		cfg: cfg, link: link, trouble: make(chan struct{}, 1),
 		log: connectionLog{logger: cfg.Logger}, handlers: map[string]nats.MsgHandler{},
 	}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
 	first, err := c.dial(cfg.URL)
 	if err != nil {
+		c.cancel()
 		return nil, fmt.Errorf("connect to %s (SLUICE_CLUSTER): %w", cfg.URL, markUnavailable(err))
 	}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.current.Store(first)
 	return c, nil
 }
@@ -74,13 +78,13 @@ func (c *connection) subscribe(subject string, handle nats.MsgHandler) error {
 
 // subscribeLive gives this client and each later one a live subscription, until end is called.
 // It is a node's last lasting subscription, so it also checks that there was room for all.
-func (c *connection) subscribeLive(subject string) (end func()) {
+func (c *connection) subscribeLive(ctx context.Context, subject string) (end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.liveSubject = subject
 	client := c.client()
 	client.subscribeLive(subject)
-	c.checkRoom(client)
+	c.checkRoom(ctx, client)
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -91,6 +95,7 @@ func (c *connection) subscribeLive(subject string) (end func()) {
 
 // keepWorking makes the connection outlast troubles, until close.
 func (c *connection) keepWorking() {
+	c.isKept.Store(true)
 	go c.keepOpen()
 	go c.keepRechecking()
 }

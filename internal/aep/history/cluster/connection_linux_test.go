@@ -2,12 +2,14 @@ package cluster
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -99,22 +101,84 @@ func TestANewClientNoticesAnotherStream(t *testing.T) {
 	rd.expectEnd(history.ErrReplaced)
 }
 
+// writeCertificate returns the setting for a server with that name, and the authority's file.
+func writeCertificate(t *testing.T, dir, name string) (setting, caFile string) {
+	ca := testcert.NewCA()
+	cert, key := ca.Issue(time.Now().Add(time.Hour), name).Write(dir)
+	caFile = filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(caFile, ca.PEM, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf("tls {cert_file: %q, key_file: %q}", cert, key), caFile
+}
+
+// The servers name each other by IP addresses, which their certificate lacks.
+//
 // Covers R4736.
 func TestANewClientKnowsTheServersThatWereNotListed(t *testing.T) {
 	t.Parallel()
-	c := natstest.Start(t, 3, account, "max_payload: 1MB")
+	withTLS, caFile := writeCertificate(t, t.TempDir(), "localhost")
+	c := natstest.Start(t, 3, account, withTLS)
 	cfg := testConfig(c)
-	cfg.URL = "nats://" + c.Servers[0].Addr
+	cfg.URL = "tls://" + strings.Replace(c.Servers[0].Addr, "127.0.0.1", "localhost", 1)
+	cfg.CAFile = caFile
 	r, _ := openAsUser(t, cfg)
-	poll.Until(t, "it has heard of the others", func() bool { return len(r.conn.client().Servers()) == 3 })
+	poll.Until(t, "it has heard of the others", func() bool { return len(r.conn.client().Servers()) == 1+3 })
 	c.Servers[0].Kill()
 	c.Servers = c.Servers[1:]
 	r.add("on another server")
-	old := r.conn.client()
-	old.Close()
-	r.conn.signalTrouble()
-	poll.Until(t, "a new client", func() bool { return r.conn.client() != old })
-	r.add("still")
+	for i := range 2 {
+		old := r.conn.client()
+		old.Close()
+		r.conn.signalTrouble()
+		poll.Until(t, "a new client", func() bool { return r.conn.client() != old })
+		r.add(fmt.Sprint("still", i))
+	}
+}
+
+// Covers R4738.
+func TestARefusedCommitMakesANodeAskForALargerPayload(t *testing.T) {
+	t.Parallel()
+	c := natstest.Start(t, 1, "max_payload: 1024")
+	r := openRig(t, testConfig(c))
+	r.follow(0)
+	c.Reload("max_payload: 1024", "max_payload: 1MB")
+	r.add(strings.Repeat("x", 2000))
+}
+
+// An export receives nothing while its reader pauses, and has nobody to replace its client.
+func TestAnIdleSourceOutlastsRestarts(t *testing.T) {
+	t.Parallel()
+	c := natstest.Start(t, 1)
+	openRig(t, testConfig(c)).Close()
+	opened, err := OpenSource(t.Context(), testConfig(c))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
+	conn := opened.(source).conn
+	for range 3 {
+		before := conn.reconnects()
+		c.Servers[0].Kill()
+		c.Servers[0].Start()
+		poll.Until(t, "a reconnect", func() bool { return conn.reconnects() > before && conn.client().IsConnected() })
+	}
+}
+
+func TestFollowEndsWithItsContextWhileNATSIsDown(t *testing.T) {
+	t.Parallel()
+	c := natstest.Start(t, 1)
+	r := openRig(t, testConfig(c))
+	c.Servers[0].Kill()
+	poll.Until(t, "the node has noticed", r.conn.client().IsReconnecting)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	var hasEnded atomic.Bool
+	go func() {
+		_ = r.Follow(ctx, 0, nil)
+		hasEnded.Store(true)
+	}()
+	poll.Until(t, "Follow has returned", hasEnded.Load)
 }
 
 // Covers R4738.
@@ -184,18 +248,15 @@ func TestTheLogNamesWhyAReconnectFails(t *testing.T) {
 	c = natstest.Start(t, 1, account, "max_control_line: 4096")
 	f(`trying again" error="nats: maximum control line`, c, testConfig(c), func(s *natstest.Server) { s.Reload("line: 4096", "line: 48") })
 
-	ca, dir := testcert.NewCA(), t.TempDir()
-	cert, key := ca.Issue(time.Now().Add(time.Hour), "127.0.0.1").Write(dir)
-	c = natstest.Start(t, 1, account, "max_connections: 100", fmt.Sprintf("tls {cert_file: %q, key_file: %q}", cert, key))
+	dir := t.TempDir()
+	withTLS, caFile := writeCertificate(t, dir, "127.0.0.1")
+	c = natstest.Start(t, 1, account, "max_connections: 100", withTLS)
 	cfg := testConfig(c)
-	cfg.CAFile = dir + "/ca.pem"
-	if err := os.WriteFile(cfg.CAFile, ca.PEM, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	cfg.CAFile = caFile
 	f("before the TLS handshake: maximum connections", c, cfg, func(s *natstest.Server) { s.Reload("max_connections: 100", "max_connections: -1") })
 	c.Reload("max_connections: -1", "max_connections: 100")
 	f("unknown authority", c, cfg, func(s *natstest.Server) {
-		testcert.NewCA().Issue(time.Now().Add(time.Hour), "127.0.0.1").Write(dir)
+		writeCertificate(t, dir, "127.0.0.1")
 		s.Reload("#limits", "")
 	})
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,18 +15,19 @@ import (
 var errMovedOn = errors.New("the node has asked for a new connection")
 
 // dial returns a new client of one of the servers in url.
-func (c *connection) dial(url string) (*client, error) {
+func (c *connection) dial(url string, more ...nats.Option) (*client, error) {
 	next := &client{subjects: map[string]bool{}, denied: map[string]bool{}}
 	e := &clientEvents{conn: c, client: next, dialed: make(chan struct{})}
 	defer close(e.dialed)
-	nc, err := nats.Connect(url, append(dialOptions(c.cfg, c.link),
+	handlers := []nats.Option{
 		nats.CustomReconnectDelay(func(int) time.Duration { return c.backoff.next() }),
 		nats.DisconnectErrHandler(e.disconnected),
 		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) { c.noteFailure(err) }),
 		nats.ReconnectHandler(e.reconnected),
 		nats.ClosedHandler(e.closed),
 		nats.ErrorHandler(e.reported),
-	)...)
+	}
+	nc, err := nats.Connect(url, slices.Concat(dialOptions(c.cfg, c.link), handlers, more)...)
 	if err != nil {
 		return nil, err
 	}
@@ -35,6 +37,7 @@ func (c *connection) dial(url string) (*client, error) {
 		nc.Close()
 		return nil, err
 	}
+	next.noteTLSName()
 	c.backoff.noteConnected()
 	return next, nil
 }
@@ -90,7 +93,7 @@ func (e *clientEvents) disconnected(nc *nats.Conn, err error) {
 	// A client tries the next server without a pause, so only a replacement can wait longer. A
 	// connection that has carried messages is worth repeating at once: a node that NATS keeps
 	// dropping as a slow consumer gets further each time.
-	if e.received == before && !isOwnDrop(err) {
+	if e.received == before && !isOwnDrop(err) && e.conn.isKept.Load() {
 		nc.Close()
 		e.conn.signalTrouble()
 	}
@@ -110,7 +113,8 @@ func (e *clientEvents) reconnected(nc *nats.Conn) {
 	e.conn.backoff.noteConnected()
 	e.conn.log.connected(nc.ConnectedAddr())
 	e.client.forgetDenials()
-	e.conn.checkRoom(e.client)
+	e.client.noteTLSName()
+	e.conn.checkRoom(e.conn.ctx, e.client)
 }
 
 func (e *clientEvents) closed(nc *nats.Conn) {

@@ -35,7 +35,7 @@ type batch struct {
 // Follow reads what the stream republishes and fetches gaps by number. It
 // outlasts failovers and disconnects.
 func (l *Log) Follow(ctx context.Context, from uint64, deliver func(number uint64, parts [][]byte) error) error {
-	defer l.conn.subscribeLive(l.liveSubject())()
+	defer l.conn.subscribeLive(ctx, l.liveSubject())()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	defer l.shown.Store(nil)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/nats-io/nats.go"
@@ -17,14 +18,17 @@ const maxRecheckBeats = 10
 func (c *connection) keepRechecking() {
 	var largest int64
 	for pause := c.cfg.Heartbeat; ; {
-		largest = max(largest, c.client().MaxPayload())
+		// After a failed handshake, the client has the server's limit instead of the account's.
+		if payload := c.client().MaxPayload(); c.client().IsConnected() {
+			largest = max(largest, payload)
+		}
 		if !sleep(c.ctx, pause) {
 			return
 		}
 		client := c.client()
 		denied := client.deniedSubjects()
-		isLowered := client.MaxPayload() < largest
-		if len(denied) == 0 && !isLowered {
+		mayRise := c.wasTooLarge.Swap(false) || client.MaxPayload() < largest
+		if len(denied) == 0 && !mayRise {
 			pause = c.cfg.Heartbeat
 			continue
 		}
@@ -32,7 +36,7 @@ func (c *connection) keepRechecking() {
 		if !client.IsConnected() {
 			continue
 		}
-		if slices.ContainsFunc(denied, client.isAllowedAgain) || (isLowered && c.offeredPayload() > client.MaxPayload()) {
+		if slices.ContainsFunc(denied, client.isAllowedAgain) || (mayRise && c.offeredPayload() > client.MaxPayload()) {
 			c.cfg.Logger.Info("NATS has restored a permission or its max_payload; reconnecting")
 			_ = client.ForceReconnect() // a closed client is replaced instead
 		}
@@ -50,6 +54,7 @@ func (c *client) isAllowedAgain(subject string) bool {
 func (c *connection) offeredPayload() int64 {
 	nc, err := nats.Connect(c.cfg.URL, dialOptions(c.cfg, new(netLink))...)
 	if err != nil {
+		c.log.reported(fmt.Errorf("cannot connect to see whether max_payload has risen: %w", err))
 		return 0
 	}
 	defer nc.Close()

@@ -1,9 +1,9 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,8 +16,6 @@ const (
 	// soundConnection is how long a connection must last to end a run of refusals. It exceeds
 	// maxReconnectWait, for which a client without room stays connected.
 	soundConnection = 2 * maxReconnectWait
-	// maxKnownServers bounds the addresses that one client inherits from another.
-	maxKnownServers = 64
 )
 
 // keepOpen replaces each client that has closed, or that lacks room for its subscriptions.
@@ -53,8 +51,8 @@ func (c *connection) signalTrouble() {
 
 // checkRoom follows a client's lasting subscriptions, and waits for the server. If the connection
 // ends meanwhile, the next one is checked.
-func (c *connection) checkRoom(client *client) {
-	if isAtLimit, err := client.isAtLimit(); err == nil {
+func (c *connection) checkRoom(ctx context.Context, client *client) {
+	if isAtLimit, err := client.isAtLimit(ctx); err == nil {
 		client.lacksRoom.Store(isAtLimit)
 		c.signalTrouble()
 	}
@@ -66,11 +64,7 @@ func (c *connection) replace(old *client) error {
 		c.noteEnd(nats.ErrMaxSubscriptionsExceeded)
 		old.Close() // first, or both would get each request
 	}
-	next, err := c.dial(c.cfg.URL)
-	if known := old.Servers(); err != nil && len(known) > strings.Count(c.cfg.URL, ",")+1 {
-		c.log.failed(err)
-		next, err = c.dial(strings.Join(known[:min(len(known), maxKnownServers)], ",")) // the servers have named others
-	}
+	next, err := c.redial(old)
 	if err != nil {
 		return err
 	}
@@ -96,7 +90,7 @@ func (c *connection) adopt(next *client) {
 	if c.liveSubject != "" {
 		next.subscribeLive(c.liveSubject)
 	}
-	c.checkRoom(next)
+	c.checkRoom(c.ctx, next)
 	c.current.Store(next)
 }
 
