@@ -2,6 +2,7 @@ package fanout
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -14,20 +15,23 @@ type Selector interface {
 	Match(stream.Event) bool
 	// Candidates returns the sets of keys (hashes of attribute values) under which the selector
 	// may be indexed, most selective first. A matching event has at least one key from each
-	// set. With no sets, the selector is tried on every event.
+	// set. With no sets, the selector is tried on every event. It is also called while events are
+	// matched, if many have missed the selector.
 	Candidates() [][]uint64
 	// Canonical returns a text that equal selectors share.
 	Canonical() string
 }
 
 // Index finds the subscriptions that an event may match without trying them all. Each is stored
-// under the keys (hashes of the accepted values) of the most selective equality test in its
-// filter. The zero value is empty. It is not safe for concurrent use.
+// under the keys (hashes of the accepted values) of one equality test in its filter. Add chooses
+// the test, and Missed corrects a bad choice. The zero value is empty. It is not safe for
+// concurrent use.
 type Index[T any] struct {
 	byKey   map[uint64][]indexSlot[T]
 	bloom   bloom          // the keys of byKey
 	scan    []indexSlot[T] // items without keys, candidates for every event
 	lookups uint64
+	excused int // how many further misses of the last Lookup do not count
 
 	keys  []uint64 // scratch
 	found []T      // result of the last Lookup
@@ -40,6 +44,12 @@ type IndexItem[T any] struct {
 	keys  []uint64 // empty if it is scanned or matches nothing
 	at    []int    // at[i] is its offset in the bucket of keys[i]
 	scan  bool     // it is in the scan list, at at[0]
+
+	// These fit into the padding after scan. See index_refile.go.
+	refiled  uint8  // how often its patience has run out
+	set      uint8  // the index of keys among the candidate sets
+	firstSet uint8  // the one that Add chose
+	patience uint32 // misses until it is refiled; 0 if it has no other set
 }
 
 // indexSlot is an item's place in the bucket of item.keys[key].
@@ -57,11 +67,25 @@ func (x *Index[T]) Add(v T, candidates [][]uint64) *IndexItem[T] {
 		x.scan = append(x.scan, indexSlot[T]{it, 0})
 		return it
 	}
+	best, least := 0, math.MaxInt
+	for set, keys := range candidates {
+		if cost := x.cost(keys); cost < least {
+			best, least = set, cost
+		}
+	}
+	x.file(it, candidates, best)
+	it.firstSet = it.set
+	it.renewPatience(candidates)
+	return it
+}
+
+// file puts an item into the buckets of candidates[set].
+func (x *Index[T]) file(it *IndexItem[T], candidates [][]uint64, set int) {
 	if x.byKey == nil {
 		x.byKey = make(map[uint64][]indexSlot[T])
 	}
-	best := slices.MinFunc(candidates, func(a, b []uint64) int { return x.cost(a) - x.cost(b) })
-	it.keys = slices.Clone(best)
+	it.set = uint8(set) // if it wraps, the item only tries its sets in another order
+	it.keys = slices.Clone(candidates[set])
 	slices.Sort(it.keys)
 	it.keys = slices.Compact(it.keys)
 	it.at = make([]int, len(it.keys))
@@ -72,7 +96,6 @@ func (x *Index[T]) Add(v T, candidates [][]uint64) *IndexItem[T] {
 			x.bloom.rebuild(maps.Keys(x.byKey), len(x.byKey))
 		}
 	}
-	return it
 }
 
 func (x *Index[T]) cost(keys []uint64) int {
@@ -86,6 +109,10 @@ func (x *Index[T]) cost(keys []uint64) int {
 // Remove removes an item that Add returned. Call it at most once per item.
 func (x *Index[T]) Remove(it *IndexItem[T]) {
 	x.found = nil // it would keep the value alive, and a caller may still be reading it
+	x.unfile(it)
+}
+
+func (x *Index[T]) unfile(it *IndexItem[T]) {
 	if it.scan {
 		x.scan = removeSlot(x.scan, it.at[0])
 	}
@@ -115,7 +142,7 @@ func (x *Index[T]) Empty() bool { return len(x.byKey) == 0 && len(x.scan) == 0 }
 
 // Lookup returns the values that may match the event, each once; the caller
 // still has to apply their filters. The slice belongs to the caller until the
-// next Lookup, and Add and Remove do not change it.
+// next Lookup, and Add, Missed and Remove do not change it.
 func (x *Index[T]) Lookup(event interface{ AppendKeys([]uint64) []uint64 }) []T {
 	x.found = x.found[:0]
 	for _, s := range x.scan {
@@ -125,6 +152,7 @@ func (x *Index[T]) Lookup(event interface{ AppendKeys([]uint64) []uint64 }) []T 
 		return x.found
 	}
 	x.lookups++
+	x.excused = freeMisses
 	x.keys = event.AppendKeys(x.keys[:0])
 	for _, k := range x.keys {
 		if !x.bloom.has(k) {

@@ -191,11 +191,10 @@ func (mt *matcher) candidates(e *stream.Entry) []groupSub {
 	return mt.index.Lookup(e.Event)
 }
 
-// announce tells the router, which decides what loops an entry wakes, that a subscription (it)
-// was added to this loop's index or removed from it. Entries that the router has already
-// handled were not compared with a new subscription's index keys, so the matcher must look at
-// those entries itself.
-func (mt *matcher) announce(it *IndexItem[groupSub], added bool) {
+// announce tells the router, which decides what loops an entry wakes, that a subscription with
+// these keys was added to this loop's index or removed from it. Entries that the router has already
+// handled were not compared with the added keys, so the matcher must look at those entries itself.
+func (mt *matcher) announce(keys []uint64, added bool) {
 	r := mt.router
 	if r == nil {
 		return
@@ -205,7 +204,7 @@ func (mt *matcher) announce(it *IndexItem[groupSub], added bool) {
 	if len(mt.index.scan) > 0 {
 		r.scanning |= mt.bit
 	}
-	for _, k := range it.keys {
+	for _, k := range keys {
 		if len(mt.index.byKey[k]) > 0 {
 			r.byKey[k] |= mt.bit
 			continue
@@ -222,6 +221,17 @@ func (mt *matcher) announce(it *IndexItem[groupSub], added bool) {
 		if mt.cursor < routed {
 			mt.lp.Wake()
 		}
+	}
+}
+
+// refile may move a subscription that e has missed to other keys. The rest of the current step
+// was routed with the old ones, so the new ones must count as added.
+func (mt *matcher) refile(c groupSub, e *stream.Entry) {
+	it := c.g.indexed[c.sub]
+	old := it.keys
+	if mt.index.refile(it, e.Event, c.g.subs[c.sub].Selector.Candidates()) {
+		mt.announce(it.keys, true)
+		mt.announce(old, false)
 	}
 }
 
@@ -279,7 +289,7 @@ func (mt *matcher) newGroup(m *Member) *Group {
 		g.trailer = g.trailer || (sub.Cursor != nil && sub.Cursor.Trailer != 0)
 		g.delays = g.delays || sub.DelayMillis > 0
 		g.indexed = append(g.indexed, mt.index.Add(groupSub{g, uint16(i)}, sub.Selector.Candidates()))
-		mt.announce(g.indexed[i], true)
+		mt.announce(g.indexed[i].keys, true)
 	}
 	mt.groupCount++
 	mt.linkFirst(g)
@@ -303,7 +313,7 @@ func (mt *matcher) removeGroup(g *Group) {
 	mt.unlink(g)
 	for _, it := range g.indexed {
 		mt.index.Remove(it)
-		mt.announce(it, false)
+		mt.announce(it.keys, false)
 	}
 }
 

@@ -88,6 +88,9 @@ func TestWatchesCostWhatTheySelect(t *testing.T) {
 	f("grant and state", `{"user":"USER"}`, "USER&state=active", indexed, own)
 	f("agent", "", "USER&agent=USER", indexed, own)
 	f("all fleets", "", "plain&filter="+byUser, indexed, own)
+	// Half of them begin under the value that everybody has, and misses move them away from it.
+	everybody := url.QueryEscape(`{"app":"chat","user":["everybody","USER"]}`)
+	f("common value and a list", "", "USER&filter="+everybody, indexed, own+10*allUsers)
 	// The first watch cannot know that everybody has this value.
 	f("common value", `{"app":"chat"}`, "USER&filter="+byUser, indexed, own+2*allUsers)
 	var many strings.Builder

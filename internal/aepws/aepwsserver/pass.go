@@ -110,6 +110,7 @@ func (f *feed) passEntry(n int64) *entry {
 func (f *feed) match(e *entry, candidates []*group) (full bool) {
 	for _, g := range candidates {
 		if !g.selects(e) {
+			f.index.Missed(g.item, e, func() [][]uint64 { return g.key.scope.candidates(g.filter) })
 			continue
 		}
 		if len(g.members) > 0 {
