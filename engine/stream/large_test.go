@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"time"
 )
 
 func TestLargeFrameIsSharedWhileAnyPartIsInUse(t *testing.T) {
@@ -33,11 +34,17 @@ func TestLargeFramesForgetsTheKeysOfUnusedFrames(t *testing.T) {
 	for key := range 100 {
 		table.Get(key, func() []byte { return make([]byte, LargeFrameBytes) })
 	}
-	for isEmpty := false; !isEmpty; runtime.Gosched() { // cleanups run on another goroutine
+	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() { // cleanups run on another goroutine
 		runtime.GC()
-		isEmpty = true
+		keys := 0
 		for range table.frames.Range {
-			isEmpty = false
+			keys++
+		}
+		if keys == 0 {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("after a minute, the table still has the keys of %d unused frames", keys)
 		}
 	}
 }
