@@ -71,6 +71,9 @@ func (a *app) checkService(root *cli.Command, unit *service.Settings) (warnings 
 // changes nothing (R1511). unit is nil unless that relay is the service.
 func checkStart(cfg config.Config, unit *service.Settings) (warnings []string, err error) {
 	warnings = slices.Concat(cfg.Warnings, cfg.AccessDoubts())
+	if areBuffersTight(cfg) {
+		warnings = append(warnings, buffersTightWarning)
+	}
 	if err := relay.CheckFiles(cfg); err != nil {
 		return warnings, err
 	}
@@ -82,6 +85,12 @@ func checkStart(cfg config.Config, unit *service.Settings) (warnings []string, e
 	}
 	return append(warnings, more...), err
 }
+
+const buffersTightWarning = "the replay buffers and the live window alone would fill the memory limit, " +
+	"and the garbage collector would run constantly: lower AEP_BUFFER_BYTES, or raise GOMEMLIMIT"
+
+// areBuffersTight is for a relay with one fleet. With an access file, Config.FleetsTight applies.
+func areBuffersTight(cfg config.Config) bool { return cfg.AccessFile == "" && cfg.MemoryTight() }
 
 // checkData calls check for the files in the data directory. Its error is only a
 // warning if the relay would start all the same.

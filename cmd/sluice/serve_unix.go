@@ -122,10 +122,8 @@ func warn(log *slog.Logger, cfg config.Config) {
 		log.Warn("no token is set and the bind address is not loopback: anyone who reaches it may read and publish; "+
 			"set AEP_TOKEN, or bind loopback", "listen", strings.Join(cfg.AllAddrs(), " "))
 	}
-	if cfg.MemoryTight() && cfg.AccessFile == "" { // with fleets, the relay checks at each load
-		log.Warn("the replay buffers and the live window alone would fill the memory limit, and the garbage collector would run "+
-			"constantly: lower AEP_BUFFER_BYTES, or raise GOMEMLIMIT",
-			"buffer_bytes", cfg.BufferBytes, "memory_limit_bytes", cfg.MemoryLimitBytes)
+	if areBuffersTight(cfg) {
+		log.Warn(buffersTightWarning, "buffer_bytes", cfg.BufferBytes, "memory_limit_bytes", cfg.MemoryLimitBytes)
 	}
 	if err := auth.AccessFileWarning(cfg.AccessFile); err != nil {
 		log.Warn("the access file is not private", "error", err)

@@ -118,3 +118,19 @@ func TestNoFalseAlarmsAboutVariables(t *testing.T) {
 		}
 	})
 }
+
+// Covers R2794.
+func TestCheckWarnsOfBuffersBeyondTheSoftLimit(t *testing.T) {
+	access := filepath.Join(t.TempDir(), "access.toml")
+	if err := os.WriteFile(access, []byte("[[grant]]\nname = 'a'\nfleet = 'blue'\nmay = ['observe']\ntoken = '0123456789abcdef0123456789abcdef'\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := func(want string, variables ...string) {
+		t.Helper()
+		wantStderr(t, want, append(variables, "SLUICE_MEMORY_LIMIT=off", "SLUICE_DATA="+t.TempDir()), "serve", "--check")
+	}
+	f("of all fleets together could fill", "SLUICE_ACCESS="+access, "GOMEMLIMIT=512MiB")
+	f("live window alone would fill", "GOMEMLIMIT=512MiB")
+	f("^$", "SLUICE_ACCESS="+access, "GOMEMLIMIT=4GiB")
+	f("^$", "SLUICE_ACCESS="+access)
+}

@@ -32,7 +32,7 @@ func (c Config) AccessDoubts() (doubts []string) {
 	}
 	if access, err := auth.ReadAccessFile(c.AccessFile); err == nil {
 		doubts = append(doubts, access.Doubts(c.AccessFile)...)
-		if c.Memory.Limited() && c.FleetsTight(access) {
+		if c.FleetsTight(access) {
 			doubts = append(doubts, FleetsTightWarning)
 		}
 	}
