@@ -14,7 +14,7 @@ func (m *Member) SendParts(head, body, tail, joined []byte) {
 	}
 	b := &Batch{bytes: make([]byte, 0, len(head)+len(tail))}
 	b.bytes = append(b.bytes, head...)
-	b.lend(body, nil)
+	b.appendExternal(body, nil)
 	b.bytes = append(b.bytes, tail...)
 	if len(joined) > 0 {
 		b.joined = joined

@@ -95,7 +95,7 @@ func (m *Member) sendPiece(maxBytes int) {
 // take moves the head of the queue into a new batch, as peek chooses it. With a maxBytes of 0,
 // that is one frame or unit, and the batch refers to it instead of holding a copy.
 func (q *runQueue) take(subs []*Sub, c *Coding, maxBytes int) *Batch {
-	b := &Batch{lendsAll: maxBytes == 0}
+	b := &Batch{isAllExternal: maxBytes == 0}
 	q.peek(b, subs, c, maxBytes)
 	q.popRecords(len(b.recs))
 	return b
@@ -109,14 +109,14 @@ func (q *runQueue) peek(b *Batch, subs []*Sub, c *Coding, maxBytes int) {
 	stores := c.encodes(false)
 	for _, r := range q.runs[q.head:] {
 		for len(r.recs) > 0 {
-			u, encoded, lent := r.nextUnit()
+			u, encoded, ext := r.nextUnit()
 			first := &r.recs[0]
 			if b.len() > 0 && b.len()+cmp.Or(len(encoded), int(first.size)) > maxBytes {
 				return
 			}
 			switch {
 			case encoded != nil:
-				b.appendUnit(r.encoded, u, encoded, lent)
+				b.appendUnit(r.encoded, u, encoded, ext)
 			case stores:
 				b.appendStoredFrame(c, subs[first.sub].frame(first))
 			default:

@@ -16,22 +16,22 @@ func PaysToJoin(bytes, recipients int) bool {
 	return bytes <= min(maxJoinedBytes, recipients*stream.LargeFrameBytes)
 }
 
-// loan is a large frame that a batch refers to, instead of holding a copy.
+// external is a large frame that a batch refers to, instead of holding a copy. The batch may keep it.
 //
-//	sent:         [a][b][=========L=========][c]
-//	Batch.bytes:  [a][b][c]
-//	Batch.loans:  L, at the end of b
+//	sent:             [a][b][=========L=========][c]
+//	Batch.bytes:      [a][b][c]
+//	Batch.externals:  L, at the end of b
 //
 // Every offset into a batch (ends, units, segments) counts what is sent, so only the functions
 // of this file tell the two apart.
-type loan struct {
+type external struct {
 	at    int
 	bytes []byte // shared, immutable
 	text  []byte // what bytes encode, if anything; kept because others find bytes through it
 }
 
 // len returns how many bytes the batch sends.
-func (b *Batch) len() int { return len(b.bytes) + b.lentBytes }
+func (b *Batch) len() int { return len(b.bytes) + b.externalBytes }
 
 // appendFrame appends a frame that is shared and immutable.
 func (b *Batch) appendFrame(frame []byte) {
@@ -40,58 +40,58 @@ func (b *Batch) appendFrame(frame []byte) {
 }
 
 // appendShared appends bytes that are shared and immutable, and copies them only if they are
-// few. For text, see loan.
+// few. For text, see external.
 func (b *Batch) appendShared(bytes, text []byte) {
-	if len(bytes) < stream.LargeFrameBytes && !b.lendsAll {
+	if len(bytes) < stream.LargeFrameBytes && !b.isAllExternal {
 		b.bytes = append(b.bytes, bytes...)
 	} else {
-		b.lend(bytes, text)
+		b.appendExternal(bytes, text)
 	}
 }
 
-func (b *Batch) lend(bytes, text []byte) {
-	b.loans = append(b.loans, loan{b.len(), bytes, text})
-	b.lentBytes += len(bytes)
+func (b *Batch) appendExternal(bytes, text []byte) {
+	b.externals = append(b.externals, external{b.len(), bytes, text})
+	b.externalBytes += len(bytes)
 }
 
-// truncateBytes drops all from end on, which must not be inside a loan.
+// truncateBytes drops all from end on, which must not be inside an external.
 func (b *Batch) truncateBytes(end int) {
-	for n := len(b.loans); n > 0 && b.loans[n-1].at >= end; n-- {
-		b.lentBytes -= len(b.loans[n-1].bytes)
-		b.loans = b.loans[:n-1]
+	for n := len(b.externals); n > 0 && b.externals[n-1].at >= end; n-- {
+		b.externalBytes -= len(b.externals[n-1].bytes)
+		b.externals = b.externals[:n-1]
 	}
-	b.bytes = b.bytes[:end-b.lentBytes]
+	b.bytes = b.bytes[:end-b.externalBytes]
 }
 
-// span returns the longest start of [off, end) that is in one place, and its loan if it has one.
-func (b *Batch) span(off, end int) ([]byte, *loan) {
-	lentBefore := 0
-	for i := range b.loans {
-		l := &b.loans[i]
-		if off < l.at {
-			end = min(end, l.at)
+// span returns the longest start of [off, end) that is in one place, and its external if it is one.
+func (b *Batch) span(off, end int) ([]byte, *external) {
+	externalBefore := 0
+	for i := range b.externals {
+		ext := &b.externals[i]
+		if off < ext.at {
+			end = min(end, ext.at)
 			break
 		}
-		if off < l.at+len(l.bytes) {
-			return l.bytes[off-l.at : min(end-l.at, len(l.bytes))], l
+		if off < ext.at+len(ext.bytes) {
+			return ext.bytes[off-ext.at : min(end-ext.at, len(ext.bytes))], ext
 		}
-		lentBefore += len(l.bytes)
+		externalBefore += len(ext.bytes)
 	}
-	return b.bytes[off-lentBefore : end-lentBefore], nil
+	return b.bytes[off-externalBefore : end-externalBefore], nil
 }
 
-// writePart writes [off, end) of b, and returns how much the kernel has taken. With loans that
-// takes several writes, and no further loan is begun after bytesAtOnce.
+// writePart writes [off, end) of b, and returns how much the kernel has taken. With externals
+// that takes several writes, and no further one is begun after bytesAtOnce.
 func (o *Output) writePart(b *Batch, off, end int) (n int) {
-	if b.lentBytes == 0 {
+	if b.externalBytes == 0 {
 		return o.write(b.bytes[off:end])
 	}
 	if b.joined != nil {
 		return o.write(b.joined[off:end])
 	}
 	for off+n < end && !o.dead {
-		p, lent := b.span(off+n, end)
-		if lent != nil && n >= bytesAtOnce {
+		p, ext := b.span(off+n, end)
+		if ext != nil && n >= bytesAtOnce {
 			break
 		}
 		taken := o.write(p)
@@ -104,9 +104,9 @@ func (o *Output) writePart(b *Batch, off, end int) (n int) {
 }
 
 // joinSpans gives a group's sealed batch a copy of all that it sends, if that pays. The copy
-// lasts only until the batch has been handed out, so members that lag keep just the loans.
+// lasts only until the batch has been handed out, so members that lag keep just the externals.
 func (s *Set) joinSpans(g *Group, b *Batch) {
-	inSpans := len(b.loans) > 1 || (len(b.loans) == 1 && len(b.bytes) > 0)
+	inSpans := len(b.externals) > 1 || (len(b.externals) == 1 && len(b.bytes) > 0)
 	if !inSpans || b.joined != nil || !PaysToJoin(b.len(), len(g.members)-g.holes) {
 		return
 	}
