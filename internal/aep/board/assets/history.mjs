@@ -21,6 +21,7 @@ import { eventKey, onlyReports, placeKey } from "./wire.mjs";
  * @property {Place} place
  * @property {Map<string, AgentEvent>} events
  * @property {AgentEvent[]} [sorted] the same, oldest first. It grows at its end; any other change replaces it.
+ * @property {number} bytes their size, by sizeOf
  * @property {number} laterPieces how many of them are pieces that continue a reply
  * @property {number} debugEvents how many of them are hidden unless the reader asks for them
  * @property {boolean} [hasDroppedDebug] earlier ones of those did not fit
@@ -44,6 +45,9 @@ import { eventKey, onlyReports, placeKey } from "./wire.mjs";
 export const subscription = "session";
 const pageSize = 200;
 const maxEvents = 5000;
+// The entries may hold two more copies of a result, as texts to unfold.
+const maxBytes = 32 * 2 ** 20;
+const spareBytes = maxBytes / 8; // a full page makes this much room, because each removal folds all events again
 const maxPieces = 20_000;
 const maxDebugEvents = 5000;
 const fillerPageSize = 1000;
@@ -60,7 +64,7 @@ export let past;
 export function follow(place) {
 	if ((place && placeKey(place)) === (past && placeKey(past.place))) return;
 	clearTimeout(past?.timer);
-	past = place && { place, events: new Map(), laterPieces: 0, debugEvents: 0, fillerRead: 0, pace: newPace(), loading: false, lostAfter: [] };
+	past = place && { place, events: new Map(), bytes: 0, laterPieces: 0, debugEvents: 0, fillerRead: 0, pace: newPace(), loading: false, lostAfter: [] };
 	subscribe();
 }
 
@@ -108,7 +112,7 @@ export function askForEarlier() {
 export const hasReadEnough = (h) => h.fillerRead >= maxFill;
 
 /** Reports whether a slow link has left the latest page short. @param {History} h */
-export const isShort = (h) => h.next !== undefined && h.events.size < pageSize;
+export const isShort = (h) => h.next !== undefined && !h.full && h.events.size < pageSize;
 
 /** Repeats the read that has failed. */
 export function retry() {
@@ -236,6 +240,7 @@ async function readNext(h, size) {
 	h.wantsEarlier = true;
 	const { events, next, incomplete } = await sessionEvents(h.place, { last: String(size), page: h.next ?? "" }, h.pace);
 	Object.assign(h, { next, incomplete, wantsEarlier: false });
+	if (h.full) return []; // the events that followed this page have left meanwhile
 	h.fillerRead += events.filter(isFiller).length;
 	add(h, events);
 	return events;
@@ -266,8 +271,12 @@ const isFiller = (event) => isPiece(event) || isDebugOnly(event);
 /** A reply's first piece counts as an ordinary event, because it holds the reply's place. @param {AgentEvent} event */
 const isLaterPiece = (event) => isPiece(event) && event.data?.index !== 0;
 
-/** Keeps the counts of the events that have limits of their own. @param {History} h @param {AgentEvent} event @param {1 | -1} change */
+/** Returns about how many bytes an event takes. @param {AgentEvent} event */
+const sizeOf = (event) => JSON.stringify(event).length;
+
+/** Keeps the size of all events, and the counts of those that have limits of their own. @param {History} h @param {AgentEvent} event @param {1 | -1} change */
 function tally(h, event, change) {
+	h.bytes += change * sizeOf(event);
 	if (isLaterPiece(event)) h.laterPieces += change;
 	else if (isDebugOnly(event)) h.debugEvents += change;
 }
@@ -307,14 +316,17 @@ function add(h, events) {
 		removeOldest(h, isDebugOnly, h.debugEvents - maxDebugEvents);
 		h.hasDroppedDebug = true;
 	}
-	if (countOrdinary(h) > maxEvents) {
-		for (const event of inOrder(h)) {
-			if (countOrdinary(h) <= maxEvents - pageSize) break;
-			remove(h, eventKey(event));
-		}
+	if (countOrdinary(h) > maxEvents || h.bytes > maxBytes) makeRoom(h);
+	repaint(liveDelay);
+}
+
+/** Removes the oldest events of a full page, but never the newest (R2835). @param {History} h */
+function makeRoom(h) {
+	for (const event of inOrder(h).slice(0, -1)) {
+		if (countOrdinary(h) <= maxEvents - pageSize && h.bytes <= maxBytes - spareBytes) break;
+		remove(h, eventKey(event));
 		h.full = true;
 	}
-	repaint(liveDelay);
 }
 
 /** Orders a session's events (R162). @param {AgentEvent} a @param {AgentEvent} b */

@@ -1,8 +1,11 @@
 // Scenarios for how much the board reads before it shows something.
 import assert from "node:assert/strict";
+import { setTimeout } from "node:timers/promises";
 import { connect, permission } from "./agent.mjs";
 import { until } from "./setup.mjs";
 import { awaitConnection, awaitText, button, card, hasFocus, newProfile, openTab, scrollBackTo } from "./tab.mjs";
+
+/** @typedef {import("playwright-core").Page} Page */
 
 const replied = "x.sluice.message.replied";
 const output = "x".repeat(8000);
@@ -41,10 +44,13 @@ async function openBehindLink(fragment, rate, ignoresBytes = false) {
 		return link.isDown ? socket.close() : void socket.connectToServer();
 	});
 	const page = await openTab(`token=secret-blue${fragment}`, profile);
-	const steps = async () => (await page.locator("#entries").textContent())?.match(/(?<=step )\d+/g)?.map(Number) ?? [];
+	const steps = () => stepsOn(page);
 	const close = () => profile.unrouteAll({ behavior: "ignoreErrors" }).then(() => page.close());
 	return { page, link, steps, close };
 }
+
+/** @param {Page} page */
+const stepsOn = async (page) => (await page.locator("#entries").textContent())?.match(/(?<=step )\d+/g)?.map(Number) ?? [];
 
 /** @param {number[]} numbers */
 const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
@@ -135,4 +141,64 @@ export async function cardsReadLittle() {
 	await awaitText(page.locator("#runs"), /xxx|Reply 6/);
 	assert(sum(link.sizes) < 60_000, `reads of ${link.sizes} bytes`);
 	await close();
+}
+
+export async function largeEventsFillThePage() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	let calls = 0;
+	/** @param {number} bytes of the result */
+	function screenshot(bytes) {
+		const tool = { name: "Screenshot", call_id: `c${calls}` };
+		const cause = session.emit("tool.requested", { tool, args: { command: `step ${calls++};` } }, { capture: "full" });
+		session.emit("tool.completed", { tool, result: "x".repeat(bytes) }, { capture: "full", cause });
+		return agent.flush();
+	}
+	/** @param {Page} page */
+	async function assertIsFull(page) {
+		await awaitText(page, "For earlier events, run sluice timeline.");
+		assert(await page.locator("#earlier").isHidden());
+		const steps = await stepsOn(page);
+		assert(steps.length >= 27 && steps.length <= 34, `the page has the steps ${steps}`);
+		assert.deepEqual(steps, range(calls - steps.length, calls));
+	}
+	while (calls < 150) await screenshot(10);
+
+	// The oldest leave. An earlier page that was on its way would then leave a hole.
+	const profile = await newProfile();
+	let isAsked = false;
+	let isHeld = true;
+	let isAnswered = false;
+	await profile.route(/sessions\/events.*page=/, async (route) => {
+		const response = await route.fetch();
+		isAsked = true;
+		while (isHeld) await setTimeout(20);
+		await route.fulfill({ response });
+		isAnswered = true;
+	});
+	const page = await openTab("token=secret-blue&session=s1&fleet=blue", profile);
+	await awaitText(page, "step 149;");
+	await until(() => isAsked || page.evaluate(() => scrollTo(0, 0)));
+	while (calls < 200) {
+		await screenshot(1_000_000);
+		await awaitText(page, `step ${calls - 1};`);
+	}
+	isHeld = false;
+	await until(() => isAnswered);
+	session.emit(replied, { text: "That is all." });
+	await awaitText(page, "That is all.");
+	await assertIsFull(page);
+
+	// The search for a linked question ends at the bound too.
+	const linked = await openTab("token=secret-blue&session=s1&fleet=blue&question=q1");
+	await awaitText(linked, "The linked question is no longer open.");
+	await assertIsFull(linked);
+	const sizes = await linked.evaluate(() => performance.getEntriesByType("resource").map((entry) => Number(entry.toJSON().decodedBodySize)));
+	assert(sum(sizes) < 45_000_000, `reads of ${sizes} bytes`);
+	await linked.close();
+
+	// The newest event stays, whatever its size.
+	await screenshot(34_000_000);
+	await until(async () => (await stepsOn(page)).length === 0);
+	assert.equal(await page.locator("#entries [data-outcome=done] > [data-fold=output]").count(), 1);
 }
