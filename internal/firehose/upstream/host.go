@@ -25,6 +25,7 @@ type host struct {
 	skips     limit.Log // lines about skipped frames
 	tolerated limit.Log // lines about invalid frames that are not skipped
 	inactive  limit.Log // lines about inactive accounts
+	otherHost limit.Log // lines about the accounts of other hosts
 	gaps      limit.Log // lines about gaps
 
 	// Atomic.
@@ -63,6 +64,7 @@ func newHost(m *Manager, row state.Host) *host {
 		tolerated: limit.Log{Count: 10, Interval: time.Minute},
 		gaps:      limit.Log{Count: 10, Interval: time.Minute},
 		inactive:  limit.Log{Count: 10, Interval: time.Minute},
+		otherHost: limit.Log{Count: 10, Interval: time.Minute},
 	}
 	h.refused.Store(row.Status == state.Idle)
 	return h

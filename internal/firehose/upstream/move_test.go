@@ -151,3 +151,22 @@ func TestInactiveAccountsAreLogged(t *testing.T) {
 	}
 	want("dropping commits of an inactive account", 10)
 }
+
+// F67: the log names an #account that is dropped because another host has the
+// account, and both hosts.
+func TestAccountsOfOtherHostsAreLogged(t *testing.T) {
+	home, other, log := newOrigin(t, nil), newOrigin(t, nil), &relaytest.LogBuffer{}
+	r := newRig(t, newMemory(t), []string{home.url(), other.url()}, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(log, nil)) })
+	home.next().send(account(t, 1, did('a'), true, ""))
+	r.at(home.name, 1)
+	p := other.next()
+	for seq := range int64(30) {
+		p.send(account(t, seq+1, did('a'), false, "deleted"))
+	}
+	r.at(other.name, 30)
+	r.want("F67", "account 1 true")
+	line := `msg="dropping the status of another host's account" host=` + other.name + " did=" + did('a') + " status=deleted account_host=" + home.name
+	if strings.Count(log.String(), line) != 10 {
+		t.Errorf("want %q 10 times in the log: %s", line, log.String())
+	}
+}

@@ -108,8 +108,11 @@ func (c *connection) tryPublish(verified firehose.State) error {
 	v := judge(f, verified, repo, c.id)
 	if v.drop != "" {
 		c.h.counts.drop(v.drop)
-		if v.drop == dropInactive {
+		switch v.drop {
+		case dropInactive:
 			c.logInactive(repo)
+		case dropOtherHost:
+			c.logOtherHost(repo)
 		}
 		m.advance(c.h, f.Seq, nil)
 		return nil
@@ -166,6 +169,24 @@ func (c *connection) logInactive(repo state.Repo) {
 	m.mu.Unlock()
 	m.cfg.Log.Warn("dropping commits of an inactive account", "host", c.h.name, "did", repo.DID,
 		"status", client.Clean(cmp.Or(repo.Status, repo.UpstreamStatus)), "set_by", setBy, "lines_left_out", unlogged)
+}
+
+// logOtherHost logs that an #account is dropped because the account lives on
+// another host (F67). If upstreams overlap, this can hide a deletion.
+func (c *connection) logOtherHost(repo state.Repo) {
+	m := c.m
+	unlogged, ok := c.h.otherHost.Allow(m.cfg.Now())
+	if !ok {
+		return
+	}
+	accountHost := "unknown"
+	m.mu.Lock()
+	if home := m.byID[repo.HostID]; home != nil {
+		accountHost = home.name
+	}
+	m.mu.Unlock()
+	m.cfg.Log.Warn("dropping the status of another host's account", "host", c.h.name, "did", repo.DID,
+		"status", client.Clean(upstreamStatus(&c.frame)), "account_host", accountHost, "lines_left_out", unlogged)
 }
 
 // verdict is what becomes of a frame, given the state of its repository.
