@@ -43,8 +43,8 @@ const (
 )
 
 const (
+	defaultMaxBatch = 10_000
 	// minHistoryBytes catches a missing unit, or a 1 that was meant as "on".
-	defaultMaxBatch     = 10_000
 	minHistoryBytes     = 1 << 20
 	defaultClusterBytes = 1 << 30
 	defaultHistoryAge   = 7 * 24 * time.Hour

@@ -5,7 +5,7 @@ import "runtime/debug"
 const (
 	// packedRoom is the part of the usual room for garbage that memory without pointers gets.
 	packedRoom = 0.25
-	// paceSteps is how many values GOGC can take. Each change stops the world briefly.
+	// paceSteps is how many values GOGC can take.
 	paceSteps = 20
 )
 
