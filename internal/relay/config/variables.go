@@ -62,9 +62,9 @@ func (c *Config) declare(s *settings.Set) {
 	s.Add("AEP_BUFFER", "10000", settings.Int(&c.BufferEvents, 0, math.MaxInt),
 		"maximum events kept for replay per session")
 	s.Add(settings.EnvMaxSessions, "500", settings.Int(&c.MaxSessions, 1, math.MaxInt),
-		"maximum sessions kept for replay")
+		"maximum sessions kept for replay in each fleet")
 	s.Add(EnvBufferBytes, "1GiB", settings.Bytes(&c.BufferBytes, 0),
-		"maximum total size of the replay buffers; 0 means no limit")
+		"maximum size of the default fleet's replay buffers; each other fleet gets another 1/64 of it, at least 1MiB; 0 means no limit")
 	for _, m := range c.Modules {
 		c.Surfaces = append(c.Surfaces, m.Name())
 	}
