@@ -19,8 +19,10 @@ const (
 	// often while it shrinks; see freeTrimmed.
 	blockShare = 4
 	// minLimit is the lowest Config.EventsPerSession that is worth packing. Below it, a busy
-	// session's records would be trimmed soon after they were made.
-	minLimit = 128
+	// session's records would be trimmed soon after they were made. With 1,500 busy sessions and a
+	// limit of 128, 200, 256, 384 and 768, packing took 1.29, 1.21, 1.14, 1.08 and 1.05 times the
+	// CPU time, and 1.0, 0.88, 0.8, 0.75 and 0.66 times the memory.
+	minLimit = 384
 )
 
 // Packer converts a protocol's events to and from records. Its methods run under a lock, and
@@ -44,7 +46,7 @@ type packing struct {
 // Pack replaces small entries that have left the log by records in blocks of bytes, which the
 // garbage collector does not read. Readers then get equal copies of them. A packed entry counts
 // against Config.Bytes as before, so nothing else changes. Nothing is packed if
-// Config.EventsPerSession is below 128.
+// Config.EventsPerSession is below 384.
 //
 // Call it with the same Packer whenever the log has advanced by a good part of its capacity, and
 // not on an event loop. It holds a shard's lock for one block at a time. After each block it

@@ -100,7 +100,7 @@ func heapNow() (bytes, objects int64) {
 // Covers SESSION-8.
 func TestPackedBuffersTakeFewObjectsAndAboutWhatTheyCount(t *testing.T) {
 	for _, size := range []int{301, 701, 1301, 2047, 3001} {
-		for _, keep := range []int{130, 1000} {
+		for _, keep := range []int{minLimit + 2, 1000} {
 			b, _ := newBuffers(Config{EventsPerSession: keep, Sessions: 10})
 			bytesBefore, objectsBefore := heapNow()
 			fill(b, 10, keep+120, func(int) int { return size })
@@ -138,9 +138,19 @@ func TestSomeEntriesKeepTheirAddresses(t *testing.T) {
 	}
 }
 
+func TestShortBuffersAreNotPacked(t *testing.T) {
+	for keep, want := range map[int]bool{128: false, 200: false, minLimit - 1: false, minLimit: true} {
+		b, _ := newBuffers(Config{EventsPerSession: keep, Sessions: 1})
+		fill(b, 1, 2*keep, func(int) int { return 101 })
+		if got := b.PackedBytes() > 0; got != want {
+			t.Errorf("with a limit of %d, packed: %t", keep, got)
+		}
+	}
+}
+
 func TestTrimmingCopiesFewRecords(t *testing.T) {
 	const size = 1001
-	for _, keep := range []int{40, 100, minLimit, 300, 2000} {
+	for _, keep := range []int{40, 100, minLimit, 600, 2000} {
 		b, _ := newBuffers(Config{EventsPerSession: keep, Sessions: 1})
 		fill(b, 1, keep, func(int) int { return size })
 		packAll(b)
