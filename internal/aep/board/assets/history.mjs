@@ -22,6 +22,7 @@ import { eventKey, onlyReports, placeKey } from "./wire.mjs";
  * @property {Map<string, AgentEvent>} events
  * @property {AgentEvent[]} [sorted] the same, oldest first. It grows at its end; any other change replaces it.
  * @property {number} bytes their size, by sizeOf
+ * @property {number} fillerBytes the part of the later pieces and the hidden events
  * @property {number} laterPieces how many of them are pieces that continue a reply
  * @property {number} debugEvents how many of them are hidden unless the reader asks for them
  * @property {boolean} [hasDroppedDebug] earlier ones of those did not fit
@@ -64,7 +65,7 @@ export let past;
 export function follow(place) {
 	if ((place && placeKey(place)) === (past && placeKey(past.place))) return;
 	clearTimeout(past?.timer);
-	past = place && { place, events: new Map(), bytes: 0, laterPieces: 0, debugEvents: 0, fillerRead: 0, pace: newPace(), loading: false, lostAfter: [] };
+	past = place && { place, events: new Map(), bytes: 0, fillerBytes: 0, laterPieces: 0, debugEvents: 0, fillerRead: 0, pace: newPace(), loading: false, lostAfter: [] };
 	subscribe();
 }
 
@@ -271,12 +272,17 @@ const isFiller = (event) => isPiece(event) || isDebugOnly(event);
 /** A reply's first piece counts as an ordinary event, because it holds the reply's place. @param {AgentEvent} event */
 const isLaterPiece = (event) => isPiece(event) && event.data?.index !== 0;
 
+/** @param {AgentEvent} event */
+const hasOwnLimit = (event) => isLaterPiece(event) || isDebugOnly(event);
+
 /** Returns about how many bytes an event takes. @param {AgentEvent} event */
 const sizeOf = (event) => JSON.stringify(event).length;
 
 /** Keeps the size of all events, and the counts of those that have limits of their own. @param {History} h @param {AgentEvent} event @param {1 | -1} change */
 function tally(h, event, change) {
-	h.bytes += change * sizeOf(event);
+	const bytes = change * sizeOf(event);
+	h.bytes += bytes;
+	if (hasOwnLimit(event)) h.fillerBytes += bytes;
 	if (isLaterPiece(event)) h.laterPieces += change;
 	else if (isDebugOnly(event)) h.debugEvents += change;
 }
@@ -294,7 +300,7 @@ function remove(h, key) {
 	const event = h.events.get(key);
 	if (event) tally(h, event, -1);
 	h.events.delete(key);
-	if (event && h.lostAfter.includes(event) && !isLaterPiece(event) && !isDebugOnly(event)) h.lostAfter = h.lostAfter.filter((one) => one !== event);
+	if (event && h.lostAfter.includes(event) && !hasOwnLimit(event)) h.lostAfter = h.lostAfter.filter((one) => one !== event);
 	h.sorted = undefined;
 }
 
@@ -316,8 +322,18 @@ function add(h, events) {
 		removeOldest(h, isDebugOnly, h.debugEvents - maxDebugEvents);
 		h.hasDroppedDebug = true;
 	}
+	if (h.bytes > maxBytes) dropFiller(h);
 	if (countOrdinary(h) > maxEvents || h.bytes > maxBytes) makeRoom(h);
 	repaint(liveDelay);
+}
+
+/** Keeps events that add no entry from pushing out those that do. The latest stay, for a reply that is being written. @param {History} h */
+function dropFiller(h) {
+	for (const event of inOrder(h).slice(0, -1).filter(hasOwnLimit)) {
+		if (h.bytes <= maxBytes - spareBytes || h.fillerBytes <= spareBytes) break;
+		remove(h, eventKey(event));
+		h.hasDroppedDebug ||= !isLaterPiece(event);
+	}
 }
 
 /** Removes the oldest events of a full page, but never the newest (R2835). @param {History} h */

@@ -202,3 +202,20 @@ export async function largeEventsFillThePage() {
 	await until(async () => (await stepsOn(page)).length === 0);
 	assert.equal(await page.locator("#entries [data-outcome=done] > [data-fold=output]").count(), 1);
 }
+
+// Covers R2835.
+export async function hiddenEventsLeaveAFullPageFirst() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	session.emit(replied, { text: "The first reply." });
+	await agent.flush();
+	const page = await openTab("token=secret-blue&session=s1&fleet=blue");
+	await awaitText(page, "The first reply.");
+	for (let i = 0; i < 40; i++) {
+		session.emit("x.test.trace.added", { stack: "x".repeat(1_000_000) }, { severity: "debug", capture: "full" });
+		session.emit(replied, { text: `Reply ${i}.` });
+		await agent.flush();
+		await awaitText(page, `Reply ${i}.`);
+	}
+	await awaitText(page, "The first reply.");
+}
