@@ -127,13 +127,17 @@ func TestANewClientKnowsTheServersThatWereNotListed(t *testing.T) {
 	c.Servers[0].Kill()
 	c.Servers = c.Servers[1:]
 	r.add("on another server")
-	for i := range 2 {
-		old := r.conn.client()
-		old.Close()
-		r.conn.signalTrouble()
-		poll.Until(t, "a new client", func() bool { return r.conn.client() != old })
-		r.add(fmt.Sprint("still", i))
-	}
+	old := r.conn.client()
+	old.Close()
+	r.conn.signalTrouble()
+	poll.Until(t, "a new client", func() bool { return r.conn.client() != old })
+	r.add("still")
+
+	// That client expects one name of every server, so it must not reconnect by itself.
+	old = r.conn.client()
+	_ = old.ForceReconnect()
+	poll.Until(t, "a third client", func() bool { return r.conn.client() != old })
+	r.add("and still")
 }
 
 // Covers R4738.

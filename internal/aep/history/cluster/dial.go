@@ -93,7 +93,8 @@ func (e *clientEvents) disconnected(nc *nats.Conn, err error) {
 	// A client tries the next server without a pause, so only a replacement can wait longer. A
 	// connection that has carried messages is worth repeating at once: a node that NATS keeps
 	// dropping as a slow consumer gets further each time.
-	if e.received == before && !isOwnDrop(err) && e.conn.isKept.Load() {
+	wasFruitless := e.received == before && !isOwnDrop(err)
+	if e.conn.isKept.Load() && (wasFruitless || hasOneTLSName(nc)) {
 		nc.Close()
 		e.conn.signalTrouble()
 	}

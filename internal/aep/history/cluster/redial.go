@@ -24,12 +24,18 @@ func (c *connection) redial(old *client) (*client, error) {
 	known = known[:min(len(known), maxKnownServers)]
 	return c.dial(strings.Join(known, ","), func(o *nats.Options) error {
 		// nats.go checks a server that it knows only by its IP address for the name of the one
-		// that has told it of that server.
+		// that has told it of that server. Here that can only be had for all; see hasOneTLSName.
 		if name := old.tlsName.Load(); name != nil && slices.ContainsFunc(known, hasIPAddress) {
 			o.TLSConfig = &tls.Config{MinVersion: tls.VersionTLS12, ServerName: *name}
 		}
 		return nil
 	})
+}
+
+// hasOneTLSName reports whether redial has made a client expect one name of every server. It could
+// not fail over to a server with another, so it must be replaced when its connection ends.
+func hasOneTLSName(nc *nats.Conn) bool {
+	return nc.Opts.TLSConfig != nil && nc.Opts.TLSConfig.ServerName != ""
 }
 
 func hasIPAddress(server string) bool {
