@@ -13,9 +13,10 @@ const (
 	// freeMisses is how many candidates may reject an event without consequence. So a filter
 	// that is nearly alone under its keys, as with a session of its own, never moves.
 	freeMisses = 4
-	// moveMisses is what a move costs apart from the keys, counted in misses. Each key costs
-	// one more.
+	// A move costs about as much as moveMisses, and keyMisses for each key, which is hashed, sorted
+	// and changed in the maps of the index and the router.
 	moveMisses = 16
+	keyMisses  = 4
 	// maxRounds keeps an item's patience from overflowing.
 	maxRounds = 32
 )
@@ -89,7 +90,7 @@ func (it *IndexItem[T]) renewPatience(candidates [][]uint64) {
 func moveCost(candidates [][]uint64) int {
 	misses := moveMisses
 	for _, keys := range candidates {
-		misses += len(keys)
+		misses += keyMisses * len(keys)
 	}
 	return misses
 }
