@@ -67,4 +67,7 @@ func TestPackageVersionsGrow(t *testing.T) {
 	}
 	f("uncommitted changes to a release", "echo >>cmd/sluice/version.go")
 	f("after that release", "git add cmd; commit 1800000006")
+	f("the last minor version of one digit", "commit 1800000007; git tag v1.9.0")
+	f("after that one", "commit 1800000008")
+	f("the first of two digits", "commit 1800000009; git tag v1.10.0")
 }
