@@ -56,3 +56,29 @@ func TestReadersSkipOtherFleetsInTheWindow(t *testing.T) {
 		}
 	})
 }
+
+// The events that follow a finite replay do not match it, and so are skipped while it waits.
+//
+// Covers R834.
+func TestTheLastCursorOfAFiniteReplayPassesNoLaterEvent(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		r.PublishAs("blue", "a0 a1 a2")
+		const head = "\r\n\r\n"
+		w := r.Dial()
+		w.Room(600)
+		w.Send("GET /stream?access_token=t-blue&cursor=start&live=0 HTTP/1.0\r\nHost: x" + head)
+		r.Settle()
+		entries, _ := r.Config.Events.Capacity()
+		later := burst("later", entries/4)
+		r.StartPost("blue", later...).WantSoon(" 202 ")
+		r.Settle()
+		w.Room(1 << 20)
+		r.Settle()
+		text := string(w.Received())
+		cursor, _, _ := strings.Cut(text[strings.LastIndex(text, "\nid: ")+len("\nid: "):], "\n")
+		rest := r.CursorStream("blue", "live=0&cursor="+cursor)
+		if got := strings.Count(string(rest.Received()), `"session":"later"`); got != len(later) || !strings.Contains(text, "replay-complete") {
+			t.Errorf("%d of %d later events follow the cursor of %q", got, len(later), text)
+		}
+	})
+}
