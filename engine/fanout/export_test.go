@@ -49,6 +49,16 @@ func (s *Set) RecentStandInBytes() (n int) {
 	return n
 }
 
+// OldFrameBytes returns the size of the frames that the set keeps of entries that have left the log.
+func (s *Set) OldFrameBytes() (n int) {
+	for _, frames := range []map[frameKey][]byte{s.slow.oldFrames.newer, s.slow.oldFrames.older} {
+		for _, frame := range frames {
+			n += len(frame)
+		}
+	}
+	return n
+}
+
 // CountsWindows reports whether any of the budget for windows is in use.
 func (s *Set) CountsWindows() bool {
 	w := &s.catchUp.windows

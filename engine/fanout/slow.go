@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // stallChecks is how many checks in a row must find that a socket has accepted nothing before
@@ -34,12 +35,14 @@ type slowConsumers struct {
 	checkTimer loop.Timer
 	lags       []*lag // free list
 	standIns   standIns
+	oldFrames  oldFrames
 }
 
-func (sl *slowConsumers) init(lp *loop.Loop, limits Limits, maxPieceBytes int) {
+func (sl *slowConsumers) init(lp *loop.Loop, log *stream.Log, limits Limits, maxPieceBytes int) {
 	sl.lp, sl.stallAfter = lp, limits.StallAfter
 	sl.maxPieceBytes = maxPieceBytes
 	sl.standIns.init(lp)
+	sl.oldFrames.init(lp, log)
 	sl.checkTimer.Fire = sl.planChecks
 }
 

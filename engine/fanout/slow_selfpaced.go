@@ -121,10 +121,7 @@ func (m *Member) queueEntry(e *stream.Entry, i int) bool {
 	default:
 		r := m.ownRecord(e, m.subs[i], len(e.Frame(m.subs[i].Form)))
 		r.sub = uint16(i)
-		// Such members come one after another, and so may not find each other's stand-ins.
-		if r.isHeavy() {
-			r = m.set.slow.standIns.forQueue(m.subs[i], r)
-		}
+		r = m.set.slow.standIns.forQueue(m.subs[i], r)
 		m.lag.queue.push([]Record{r}, int64(r.size), nil)
 	}
 	return true

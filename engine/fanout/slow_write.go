@@ -68,14 +68,14 @@ func (m *Member) sendPiece(maxBytes int) {
 	if m.out.unsent != nil {
 		// A mirror's page or a notice has filled the socket. Without a piece behind it, the next
 		// page would come first again, and so on.
-		b := q.take(m.joined(), m.coding(), s.limits.LagBytes)
+		b := q.take(&s.slow.oldFrames, m.joined(), m.coding(), s.limits.LagBytes)
 		s.stats.countWrite(b)
 		m.out.writeBatch(b)
 		return
 	}
 	piece := s.memory.batches.get()
 	piece.bytes = piece.buf[:0]
-	q.peek(piece, m.joined(), m.coding(), maxBytes)
+	q.peek(piece, &s.slow.oldFrames, m.joined(), m.coding(), maxBytes)
 	piece.buf = piece.bytes
 	taken := m.out.writeNow(piece)
 	isShort := taken < piece.len() && !m.out.dead
@@ -85,7 +85,7 @@ func (m *Member) sendPiece(maxBytes int) {
 	q.popRecords(len(piece.recs))
 	s.stats.countWrite(piece)
 	if isShort {
-		begun := q.take(m.joined(), m.coding(), 0)
+		begun := q.take(&s.slow.oldFrames, m.joined(), m.coding(), 0)
 		s.stats.countFrames(begun)
 		m.out.push(begun, taken-piece.len())
 	}
@@ -94,9 +94,9 @@ func (m *Member) sendPiece(maxBytes int) {
 
 // take moves the head of the queue into a new batch, as peek chooses it. With a maxBytes of 0,
 // that is one frame or unit, and the batch refers to it instead of holding a copy.
-func (q *runQueue) take(subs []*Sub, c *Coding, maxBytes int) *Batch {
+func (q *runQueue) take(old *oldFrames, subs []*Sub, c *Coding, maxBytes int) *Batch {
 	b := &Batch{isAllExternal: maxBytes == 0}
-	q.peek(b, subs, c, maxBytes)
+	q.peek(b, old, subs, c, maxBytes)
 	q.popRecords(len(b.recs))
 	return b
 }
@@ -105,7 +105,7 @@ func (q *runQueue) take(subs []*Sub, c *Coding, maxBytes int) *Batch {
 // one record or unit. It compresses nothing: it reuses the units (runs of frames that were
 // compressed together) of the group's batches. A record that does not begin such a unit is sent
 // uncompressed.
-func (q *runQueue) peek(b *Batch, subs []*Sub, c *Coding, maxBytes int) {
+func (q *runQueue) peek(b *Batch, old *oldFrames, subs []*Sub, c *Coding, maxBytes int) {
 	stores := c.encodes(false)
 	for _, r := range q.runs[q.head:] {
 		for len(r.recs) > 0 {
@@ -118,9 +118,9 @@ func (q *runQueue) peek(b *Batch, subs []*Sub, c *Coding, maxBytes int) {
 			case encoded != nil:
 				b.appendUnit(r.encoded, u, encoded, ext)
 			case stores:
-				b.appendStoredFrame(c, subs[first.sub].frame(first))
+				b.appendStoredFrame(c, old.frame(subs[first.sub], first))
 			default:
-				b.appendFrame(subs[first.sub].frame(first))
+				b.appendFrame(old.frame(subs[first.sub], first))
 			}
 			n := max(u.count, 1)
 			b.recs = append(b.recs, r.recs[:n]...)

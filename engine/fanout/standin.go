@@ -13,10 +13,6 @@ import (
 // entry alive. Under a ceiling, a frame of 300 bytes can come from an event of megabytes. So a
 // record that has to wait gets a stand-in for such an entry.
 //
-// A group's queued record also gets one if its frame is not the base frame. An entry drops such
-// frames when it leaves the log, and each member would then build them again. The queue holds
-// the frame instead of the entry, so that takes no more memory than it counts.
-//
 // A stand-in never learns that its entry was withdrawn. It need not, because only records that
 // were handed to a member get one, and those are sent in any case.
 
@@ -70,10 +66,11 @@ type standIns struct {
 
 // frameKey has all that the bytes of a frame depend on. The log never reuses a position, and
 // a form has at most one stream.Framer.
-type frameKey struct {
-	pos      stream.Pos
-	form     stream.Form
-	isFramed bool
+type frameKey uint64
+
+func frameKeyOf(s *Sub, r *Record) frameKey {
+	by, form := s.framing(r.trailer)
+	return frameKey(r.entry.Pos())<<9 | frameKey(boolByte(by != nil))<<8 | frameKey(form)
 }
 
 func (t *standIns) init(lp *loop.Loop) {
@@ -83,12 +80,10 @@ func (t *standIns) init(lp *loop.Loop) {
 
 // forQueue returns r, a record of s, as a queue holds it.
 func (t *standIns) forQueue(s *Sub, r Record) Record {
-	by, form := s.framing(r.trailer)
-	isDerived := form != 0 && !r.isLarge() // readers share a large frame in any case
-	if !isDerived && !r.isHeavy() {
+	if !r.isHeavy() {
 		return r
 	}
-	key := frameKey{r.entry.Pos(), form, by != nil}
+	key := frameKeyOf(s, &r)
 	e := t.recent[key]
 	if e == nil {
 		e = standIn(r.entry, s.frame(&r))
