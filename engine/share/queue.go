@@ -43,6 +43,9 @@ func (q *Queue[T]) Pop() T {
 	return first.item
 }
 
+// Peek returns the item that Pop would take. The queue must not be empty.
+func (q *Queue[T]) Peek() T { return q.items[0].item }
+
 // Len returns the number of items.
 func (q *Queue[T]) Len() int { return len(q.items) }
 

@@ -118,7 +118,7 @@ func (s *Store) Submit(sub Submission) Progress {
 	}
 	admitted := g.admitLocked(&sub)
 	why := hub.HeldForEvents
-	if !g.paces.haveCredit() {
+	if !g.paces.allow(&sub) {
 		why = hub.HeldForSubscribers
 	}
 	g.mu.Unlock()
@@ -159,7 +159,7 @@ func (s *Store) catchUpLocked(g *admissionWindow) {
 		return
 	}
 	g.matchedLocked(s.passedLocked(g))
-	if len(g.unmatched) == 0 || (!g.busyLocked() && g.paces.haveCredit()) {
+	if len(g.unmatched) == 0 || (!g.busyLocked() && g.paces.areSettled()) {
 		return
 	}
 	s.wakeLoopsBehind(g.unmatched[len(g.unmatched)-1].before)

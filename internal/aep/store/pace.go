@@ -32,10 +32,15 @@ const (
 // loop (R425). A submission needs some credit, and may then overdraw it. Credit comes in bursts, as
 // the subscribers get their turns, so light senders borrow instead of waiting. The reserves of the
 // fleet's window pay too, but never wait for credit.
+//
+// A batch does not overdraw the credit. One request can cost many seconds of it, and a socket would
+// get a single event through between two of them. Instead it owes its bytes, and the next batch
+// waits until spare credit has paid for them.
 type pace struct {
 	loop     *Worker
 	credit   int64 // in bytes of the log
 	borrowed int64 // by light senders; new credit repays it first
+	owed     int64 // by batches
 	most     int64 // bounds borrowed, and the credit that is saved up
 	isFresh  bool  // the loop has reported since the last tick
 }
@@ -47,14 +52,40 @@ func (ps paces) haveCredit() bool {
 	return !slices.ContainsFunc(ps, func(p pace) bool { return p.credit <= 0 })
 }
 
+func (ps paces) areSettled() bool {
+	return !slices.ContainsFunc(ps, func(p pace) bool { return p.credit <= 0 || p.owed > 0 })
+}
+
+// allow reports whether a submission may pass without a loan.
+func (ps paces) allow(sub *Submission) bool {
+	if sub.isBatch() {
+		return ps.areSettled()
+	}
+	return ps.haveCredit()
+}
+
+func (sub *Submission) isBatch() bool { return sub.cost > lightEvents }
+
 func (ps paces) pay(sub *Submission) {
 	if len(ps) == 0 {
 		return
 	}
 	bytes := sub.logBytes()
 	for i := range ps {
-		ps[i].credit -= bytes
+		if sub.isBatch() {
+			ps[i].owed += bytes
+			ps[i].payOwed()
+		} else {
+			ps[i].credit -= bytes
+		}
 	}
+}
+
+// payOwed leaves half of the usual credit to the sockets.
+func (p *pace) payOwed() {
+	paid := min(p.owed, max(p.credit-p.most/2, 0))
+	p.owed -= paid
+	p.credit -= paid
 }
 
 // lend reports whether the fleet is paced, and a light submission may pass.
@@ -75,19 +106,32 @@ func (sub *Submission) isLight(from *sender) bool {
 	return from.events <= lightEvents || (!sub.Pipelined && sub.cost <= quietEvents)
 }
 
+// mayOvertakeLocked reports whether nobody waits, or only batches that the paces hold back. A socket
+// that queued behind those would get just one event through in each turn of its loop.
+func (g *admissionWindow) mayOvertakeLocked() bool {
+	return g.waiting.Len() == 0 || (g.waiting.Len() == g.batchesWaiting && !g.paces.areSettled())
+}
+
 // paceReleasesLocked reports whether the paces let the first waiting submission pass. Once light
 // ones have had to queue, the whole queue moves as their loans are repaid.
 func (g *admissionWindow) paceReleasesLocked() bool {
-	return g.paces.haveCredit() || g.overdue > 0 || (g.lightWaiting > 0 && g.paces.lend())
+	return g.paces.allow(&g.waiting.Peek().Submission) || g.overdue > 0 || (g.lightWaiting > 0 && g.paces.lend())
 }
 
 // payReleasedLocked charges the paces for a submission that has left the queue.
 func (g *admissionWindow) payReleasedLocked(h *heldSubmission) {
 	// A heavy one that passes for a light one's sake borrows too, or any number of them would pass.
-	isOnLoan := g.overdue == 0 && !g.paces.haveCredit()
-	g.overdue = max(g.overdue-1, 0)
+	isAllowed := g.paces.allow(&h.Submission)
+	isOnLoan := g.overdue == 0 && !isAllowed
+	if !isAllowed {
+		g.overdue--
+	}
+	g.overdue = max(min(g.overdue, g.waiting.Len()), 0)
 	if h.wasLight {
 		g.lightWaiting--
+	}
+	if h.isBatch() {
+		g.batchesWaiting--
 	}
 	if (h.wasLight || isOnLoan) && g.paces.lend() {
 		g.paces.borrow(&h.Submission)
@@ -101,6 +145,7 @@ func (p *pace) earn(bytes int64) {
 	p.borrowed -= repaid
 	// One large step counts in full, because the next may be a long time away.
 	p.credit = max(p.credit, min(p.credit, p.most)+bytes-repaid)
+	p.payOwed()
 	p.isFresh = true
 }
 
@@ -113,7 +158,7 @@ func (sub *Submission) logBytes() (bytes int64) {
 }
 
 // tickPacesLocked runs once a second. It forgets the loops that have not reported, and forgives
-// what was overdrawn. So whatever a loop does, the fleet is never stopped.
+// what was overdrawn, but not what is owed. Whatever a loop does, the fleet is never stopped.
 func (g *admissionWindow) tickPacesLocked(f *hub.Fleet, tick int64) {
 	if tick%overdueTicks == 0 {
 		g.overdue = g.waiting.Len()
@@ -172,7 +217,7 @@ func (p fleetPublishers) owns(other pace) bool { return other.loop == p.loop }
 func (p fleetPublishers) update(change func(paces) paces) {
 	g := p.s.admission.windowOf(p.fleet)
 	g.mu.Lock()
-	waits := g.waiting.Len() > 0 && !g.paces.haveCredit()
+	waits := g.waiting.Len() > 0 && !g.paces.areSettled()
 	g.paces = change(g.paces)
 	p.fleet.Paced.Store(len(g.paces) > 0)
 	g.mu.Unlock()

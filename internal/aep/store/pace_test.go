@@ -274,3 +274,41 @@ func TestAPacedFleetEarnsOnlyFromItsOwnEvents(t *testing.T) {
 		}
 	}
 }
+
+// Covers R425.
+func TestLargeBatchesRepayAPaceAndLeaveCreditToSockets(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		socket := r.JoinAs("blue")
+		blue := r.Store.Publishers(r.Store.FirstWorker(), &auth.Grant{}, r.Hub.Find("blue"))
+		blue.Pace(0)
+		r.StartPost("blue", notices(40)...).WantSoon(" 202 ")
+		next := r.StartPost("blue", burst("next", 100)...)
+		for range 2 {
+			blue.Pace(0)
+			r.Store.TickAdmission()
+			r.Elapse(moment)
+		}
+		next.WantSilence()
+
+		waits := func() (n int64) {
+			for _, hold := range r.Hub.Holds() {
+				if hold.For == hub.HeldForSubscribers {
+					n += hold.Times
+				}
+			}
+			return n
+		}
+		before := waits()
+		socket.Say(append(burst("agent", 300), `{"type":"ping"}`)...)
+		r.Elapse(50 * moment)
+		if got := socket.Answers(); !strings.Contains(got, "pong") {
+			t.Errorf("beside the batches, a socket got %q", got)
+		}
+		if n := waits() - before; n > 0 {
+			t.Errorf("%d events of the socket waited for subscribers", n)
+		}
+		blue.Pace(2 * 40 * pacedEventBytes)
+		next.WantSoon(" 202 ")
+		blue.EndPace()
+	})
+}

@@ -65,9 +65,10 @@ type admissionWindow struct {
 	senders   map[any]*sender // of this second, while the window was busy or paced
 
 	// Guarded by mu; see pace.go.
-	paces        paces
-	lightWaiting int // how many of waiting were light
-	overdue      int // how many of waiting need no credit
+	paces          paces
+	lightWaiting   int // how many of waiting were light
+	batchesWaiting int // how many of waiting are batches
+	overdue        int // how many of waiting need no credit
 }
 
 // storedEvents records how much of a fleet's admission window is taken by some events that are
@@ -143,7 +144,7 @@ func (g *admissionWindow) admitLocked(sub *Submission) bool {
 	from.events += sub.cost
 	fits := func(r room) bool { return g.load[r]+sub.cost <= max(g.size/minReserve, minReserve) }
 	switch {
-	case g.hasRoomLocked() && g.waiting.Len() == 0 && g.paces.haveCredit():
+	case g.hasRoomLocked() && g.mayOvertakeLocked() && g.paces.allow(sub):
 		g.paces.pay(sub)
 		sub.room = inWindow
 	case g.hasRoomLocked() && sub.isLight(from) && g.lightWaiting == 0 && g.paces.lend():
@@ -181,6 +182,9 @@ func (g *admissionWindow) holdLocked(h *heldSubmission) {
 	h.wasLight = h.isLight(from)
 	if h.wasLight {
 		g.lightWaiting++
+	}
+	if h.isBatch() {
+		g.batchesWaiting++
 	}
 }
 
