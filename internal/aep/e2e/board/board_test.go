@@ -173,7 +173,7 @@ func TestBoard(t *testing.T) {
 
 	run("aLongSessionComesInPages", access) // R4241, R4242, R4243
 	run("cardsReadLittle", access)
-	run("largeEventsFillThePage", access, "AEP_MAX_BODY=40MiB", "AEP_BUFFER_BYTES=8GiB") // R2835
+	run("largeEventsFillThePage", access, "AEP_MAX_BODY=40MiB", "AEP_BUFFER_BYTES=8GiB")          // R2835
 	run("hiddenEventsLeaveAFullPageFirst", access, "AEP_MAX_BODY=40MiB", "AEP_BUFFER_BYTES=8GiB") // R2835
 
 	run("questionsNameTheirPeople", access, plain) // R4361
