@@ -22,7 +22,7 @@ var sharingTrials = []trial{
 			{"entry of a large frame", "entryForm{«weak.Make(e)»,", "weak.Pointer[Entry]{}"},
 			{"form of a large frame", ", «form»}, func()", "0"},
 		},
-		"engine/fanout/loan.go": {
+		"engine/fanout/external.go": {
 			{"text of a large unit", "unitKey{«weak.Make(&text[0])»,", "weak.Pointer[byte]{}"},
 		},
 	}},
