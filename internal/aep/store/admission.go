@@ -220,7 +220,7 @@ func (s *Store) releaseHeld() {
 		return
 	}
 	a.mu.Lock()
-	defer a.mu.Unlock() // held while posting, so that a sender's requests keep their order
+	defer a.mu.Unlock() // held while posting, so that a sender's released requests keep their order
 	waitsForLoops := false
 	for g := range a.holding {
 		g.mu.Lock()

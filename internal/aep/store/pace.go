@@ -113,7 +113,8 @@ func (g *admissionWindow) mayOvertakeLocked() bool {
 }
 
 // paceReleasesLocked reports whether the paces let the first waiting submission pass. Once light
-// ones have had to queue, the whole queue moves as their loans are repaid.
+// ones have had to queue, the whole queue moves as their loans are repaid. A batch that is first
+// holds the sockets behind it, or they would take all the credit that it waits for.
 func (g *admissionWindow) paceReleasesLocked() bool {
 	return g.paces.allow(&g.waiting.Peek().Submission) || g.overdue > 0 || (g.lightWaiting > 0 && g.paces.lend())
 }
