@@ -76,7 +76,7 @@ RETURN = bin/sluicebench return $(COMMON)
 RETURN_FLAGS ?=
 
 .PHONY: bench-return
-bench-return: build peers ## measure 10,000 subscribers that come back at once, a pause in a flood, and returns over large events and slow links, beside NATS and Centrifugo (15 to 25 minutes)
+bench-return: build peers ## measure 10,000 subscribers that come back at once, a pause in a flood, and returns over large events and slow links, beside NATS and Centrifugo (10 to 25 minutes)
 	$(RETURN) --rounds $(ROUNDS) $(RETURN_FLAGS)
 
 # These need no flags of their own.
