@@ -1,7 +1,9 @@
 package tick
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -46,36 +48,30 @@ func TestPollFollowsTheClockOfABubble(t *testing.T) {
 }
 
 // Covers R809: in a busy runtime, a goroutine that waits on a descriptor gets its turn late.
-func TestPollKeepsUpInABusyProcess(t *testing.T) {
-	const interval, ticks = 25 * time.Millisecond, 40
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+func TestPollWaitsOnNoDescriptorInABusyProcess(t *testing.T) {
+	const interval = 25 * time.Millisecond
+	const steps = 20 // more than a process counts as busy after one step
+
+	// Hashing this takes several times the CPU time that makes a process busy.
+	work := make([]byte, 16<<20)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
 	var polls atomic.Int64
-	running.Go(func() { Poll(ctx, interval, func() { polls.Add(1) }) })
-	for range 8 {
-		work := make(chan struct{})
-		running.Go(func() {
-			defer close(work)
-			for ctx.Err() == nil {
-				work <- struct{}{}
-			}
+	running.Go(func() {
+		Poll(ctx, interval, func() {
+			sha256.Sum256(work)
+			polls.Add(1)
 		})
-		running.Go(func() {
-			for range work {
-				continue
-			}
-		})
-	}
-	calls := 0
-	Every(interval, ctx.Done(), func() {
-		calls++
-		if calls == ticks {
-			cancel()
-		}
 	})
-	running.Wait()
-	if got := polls.Load(); got < ticks*2/3 {
-		t.Errorf("%d polls during %d ticks", got, ticks)
+
+	buffer := make([]byte, 64<<10)
+	for polls.Load() < steps {
+		stacks := buffer[:runtime.Stack(buffer, true)]
+		if bytes.Contains(stacks, []byte("[IO wait")) {
+			t.Fatalf("after %d steps, Poll waits on a descriptor:\n%s", polls.Load(), stacks)
+		}
+		time.Sleep(time.Millisecond)
 	}
 }
