@@ -3,7 +3,7 @@ package tick
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
+	"crypto/sha512"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -50,10 +50,10 @@ func TestPollFollowsTheClockOfABubble(t *testing.T) {
 // Covers R809: in a busy runtime, a goroutine that waits on a descriptor gets its turn late.
 func TestPollWaitsOnNoDescriptorInABusyProcess(t *testing.T) {
 	const interval = 25 * time.Millisecond
-	const steps = 20 // more than a process counts as busy after one step
+	const steps = 20 // so many that Poll must renew its busy state
 
-	// Hashing this takes several times the CPU time that makes a process busy.
-	work := make([]byte, 16<<20)
+	// Hashing this takes 3 to 10 ms: enough to make a process busy, and little enough to leave a wait.
+	work := make([]byte, 4<<20)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -61,7 +61,7 @@ func TestPollWaitsOnNoDescriptorInABusyProcess(t *testing.T) {
 	var polls atomic.Int64
 	running.Go(func() {
 		Poll(ctx, interval, func() {
-			sha256.Sum256(work)
+			sha512.Sum512(work)
 			polls.Add(1)
 		})
 	})
