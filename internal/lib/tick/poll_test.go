@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 func TestPollRepeatsUntilItsContextEnds(t *testing.T) {
@@ -67,11 +69,11 @@ func TestPollWaitsOnNoDescriptorInABusyProcess(t *testing.T) {
 	})
 
 	buffer := make([]byte, 64<<10)
-	for polls.Load() < steps {
+	poll.Until(t, "Poll has taken all its steps", func() bool {
 		stacks := buffer[:runtime.Stack(buffer, true)]
 		if bytes.Contains(stacks, []byte("[IO wait")) {
 			t.Fatalf("after %d steps, Poll waits on a descriptor:\n%s", polls.Load(), stacks)
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return polls.Load() >= steps
+	})
 }
