@@ -102,8 +102,10 @@ func (a *app) describe(cmd *cli.Command, cfg config.Config, unit *service.Settin
 		cmdline.Warn(cmd, cfg.AccessDoubts()...)
 	}
 	text := "The settings and their files are valid.\n"
-	if note := cfg.MemoryNote(); note != "" {
-		text += "Note: " + note + ".\n"
+	for _, note := range []string{cfg.MemoryNote(), cfg.SharedBuffersNote()} {
+		if note != "" {
+			text += "Note: " + note + ".\n"
+		}
 	}
 	if cmd.Bool(flagPrintConfig) {
 		text = cfg.String()

@@ -58,7 +58,7 @@ func (h *Hub) noteOutcome(f *Fleet, ev *aep.Event, o session.Outcome) {
 			if f.Name != auth.DefaultFleet || h.Auth.FleetLimits(f.Name).BufferBytes != 0 {
 				setting = "buffer_bytes in SLUICE_ACCESS"
 			}
-			if f.Buffers.ByteLimit() == h.Memory.Buffers && !h.hasOwnSize(f) {
+			if f.Buffers.ByteLimit() == h.Memory.Replay() && !h.hasOwnSize(f) {
 				setting = "the memory limit"
 			}
 			h.Log.Warn("buffer byte limit reached, trimming events from replay; raise "+setting+" to keep more",

@@ -288,3 +288,20 @@ func TestTheRoomOfARefillYieldsToTotalsThatWereJustLoaded(t *testing.T) {
 		t.Errorf("beside full totals, the buffers have %d bytes", got)
 	}
 }
+
+// Covers R2793.
+func TestSharedBuffersLeaveTheCollectorItsMargin(t *testing.T) {
+	h, fleets, _ := limitedHub(1<<20, 1)
+	h.Memory.Margin = 1 << 19
+	f := fleets[0]
+	f.Buffers = session.New(session.Config{EventsPerSession: 10, Sessions: 100}, h.Events)
+	for i := range 90 {
+		ev := eventWith(t, fmt.Sprint("s", i), "x.test.note.added", `,"data":{"text":"`+strings.Repeat("x", 10_000)+`"}`)
+		f.Buffers.Put(f.Key.Entry(ev), entry.DedupeKey(ev))
+	}
+	before := f.Buffers.Bytes()
+	fitNow(h)
+	if after, room := f.Buffers.Bytes(), h.SharedBufferBytes(); room != 1<<19 || before <= room || after > room {
+		t.Errorf("the buffers may hold %d bytes, and went from %d to %d", room, before, after)
+	}
+}

@@ -36,7 +36,7 @@ func (h *Hub) trimBuffers(short bool) (trimmed bool) {
 			sizes = append(sizes, f.Buffers.Bytes())
 		}
 	}
-	level, over := equalShare(sizes, h.Memory.BuffersBeside(h.stateBytes))
+	level, over := equalShare(sizes, h.Memory.ReplayBeside(h.stateBytes))
 	if !over {
 		return false
 	}
@@ -69,7 +69,7 @@ func (h *Hub) SharedBufferBytes() int64 {
 	for _, f := range h.All() {
 		totals += f.Usage.Memory().Heap
 	}
-	return h.Memory.BuffersBeside(totals)
+	return h.Memory.ReplayBeside(totals)
 }
 
 // BufferLevel returns the size to which the largest of some buffers must shrink to fit into room.

@@ -23,11 +23,13 @@ type Plan struct {
 	// Room is what the process may need before memory is short. The rest of the limit
 	// is for garbage, the program's code, and the time that the guard takes to act.
 	Room int64
-	// Buffers is the most for the replay buffers of all fleets, Window for the live
-	// window, and Budget for each other holder.
+	// Buffers is the part that the replay buffers of all fleets share with State. Window is the
+	// most for the live window, and Budget for each other holder.
 	Buffers, Window, Budget int64
+	// Margin is the part of Buffers above [Plan.ReplayCeiling]. Only State may use it.
+	Margin int64
 	// Refill, unless it is 0, is the most that a start puts back into the buffers that several
-	// fleets share. Under a high limit, Buffers is nearly all of the room. But a start has to read
+	// fleets share. Under a high limit, Replay is most of the room. But a start has to read
 	// more events than it keeps, before it knows each fleet's share (R4496).
 	Refill int64
 }
@@ -40,6 +42,7 @@ func NewPlan(limit, soft int64) Plan {
 	}
 	p := Plan{Limit: limit, Room: min(max(soft, limit/4*3), limit/8*7)}
 	p.Buffers = budgetOf(max(p.Room/3, p.Room-besideBuffersBytes))
+	p.Margin = max(p.Buffers-p.ReplayCeiling(), 0)
 	p.Window = budgetOf(p.Room / 6)
 	// The window mostly holds the buffers' events, so three other holders can be full at once.
 	p.Budget = budgetOf((p.Room - min(p.Buffers, usualBufferBytes)) / 4)
@@ -53,6 +56,11 @@ func budgetOf(bytes int64) int64 { return max(bytes/mebibyte*mebibyte, minBudget
 
 // Limited reports whether there is a limit.
 func (p Plan) Limited() bool { return p.Limit > 0 }
+
+// ReplayCeiling returns the most that replay buffers can hold without starving the collector.
+// The heap's holes, metadata and garbage grow with the buffers, so a fixed margin is not enough:
+// with 576 MiB left of 12 GiB, an idle relay collected without pause.
+func (p Plan) ReplayCeiling() int64 { return budgetOf(p.Room / 3 * 2) }
 
 // Fit returns the size for a budget that would be wanted bytes without a limit.
 func (p Plan) Fit(wanted int64) int64 {
@@ -80,9 +88,18 @@ func LimitForState(bytes int64) int64 {
 	return limit
 }
 
-// BuffersBeside returns what is left for the replay buffers beside so many bytes of state.
+// BuffersBeside returns what is left of Buffers beside so many bytes of state.
 func (p Plan) BuffersBeside(state int64) int64 {
 	return min(max(p.State()-state, 0)+p.leastBuffers(), p.Buffers)
+}
+
+// Replay returns the most for the replay buffers that the fleets share.
+func (p Plan) Replay() int64 { return p.Buffers - p.Margin }
+
+// ReplayBeside returns the most for the replay buffers beside so many bytes of state. State
+// displaces events before it takes the collector's margin.
+func (p Plan) ReplayBeside(state int64) int64 {
+	return max(p.BuffersBeside(state)-p.Margin, p.leastBuffers())
 }
 
 func (p Plan) leastBuffers() int64 { return p.Buffers / 8 }

@@ -51,19 +51,26 @@ const FleetsTightWarning = "the replay buffers of all fleets together could fill
 
 // FleetsTight is [Config.MemoryTight] for all the fleets of an access file.
 func (c Config) FleetsTight(access *auth.Access) bool {
-	own, shared := c.FleetBytes(access)
+	own, wanted := c.fleetWants(access)
 	cannotFit := c.Memory.Limited() && c.buffersCannotFit(own)
 	if own > 0 && (cannotFit || c.exceedsMemory(own)) {
 		return true
 	}
-	// The shared part always fits the memory limit, but Go's soft limit may be far lower.
-	return own+shared > c.MemoryLimitBytes
+	// The shared part always fits the memory limit, but Go's soft limit may be far lower. Buffers
+	// includes the collector's margin, which sizes of the fleets' own must not use up either.
+	return own+min(wanted, c.Memory.Buffers) > c.MemoryLimitBytes
 }
 
 // FleetBytes returns how many bytes the replay buffers of an access file's fleets can
-// really hold. shared is for the fleets that share a part of the memory limit (R2793),
-// and own for all others.
-func (c Config) FleetBytes(access *auth.Access) (own, shared int64) {
+// really hold.
+func (c Config) FleetBytes(access *auth.Access) int64 {
+	own, wanted := c.fleetWants(access)
+	return own + min(wanted, c.Memory.Replay())
+}
+
+// fleetWants sums up the sizes of the fleets' replay buffers. wanted is for the fleets that
+// share a part of the memory limit (R2793), and own for all others.
+func (c Config) fleetWants(access *auth.Access) (own, wanted int64) {
 	sumWith := func(relayBytes int64) int64 {
 		_, bytes := access.BufferBound(auth.BufferLimits{BufferEvents: c.BufferEvents, BufferBytes: relayBytes})
 		return bytes
@@ -76,6 +83,5 @@ func (c Config) FleetBytes(access *auth.Access) (own, shared int64) {
 		return own, 0
 	}
 	// A fleet's default size comes from the setting before the limit has lowered it.
-	wanted := sumWith(c.WantedBufferBytes) - own
-	return own, min(wanted, c.Memory.Buffers)
+	return own, sumWith(c.WantedBufferBytes) - own
 }

@@ -54,7 +54,7 @@ func (c *Config) fitMemory(s *settings.Set) {
 	p := c.Memory
 	s.Lower(EnvMemoryLimit, c.MemoryLimitBytes, p.Room)
 	if c.Serves("aep") {
-		s.Lower(EnvBufferBytes, c.BufferBytes, p.Buffers)
+		s.Lower(EnvBufferBytes, c.BufferBytes, p.Replay())
 	}
 	s.Lower(envSendBuffer, int64(c.SendBufferBytes), max(p.Limit/sendBufferShare/1024*1024, fittedSendBuffer))
 	c.warnOfMemory(s)
@@ -79,7 +79,7 @@ func (c *Config) warnOfMemory(s *settings.Set) {
 	}
 	unbounded := c.BufferBytes == 0 && c.BufferEvents > 0
 	if c.OwnBufferBytes && c.Serves("aep") && (unbounded || c.buffersCannotFit(c.BufferBytes)) {
-		s.WarnOfMemory(EnvBufferBytes, p.Buffers)
+		s.WarnOfMemory(EnvBufferBytes, p.Replay())
 	}
 	if int64(c.MaxConns) > p.Room/idleConnBytes {
 		s.Warn(fmt.Sprintf("%s=%d cannot fit the memory limit of %s: the relay refuses connections earlier; lower it, or raise the limit",
@@ -90,9 +90,10 @@ func (c *Config) warnOfMemory(s *settings.Set) {
 // idleConnBytes is an idle connection without TLS, in the relay and in the kernel.
 const idleConnBytes = 6 << 10
 
-// buffersCannotFit reports whether replay buffers of that size would make memory short.
+// buffersCannotFit reports whether replay buffers of that size would make memory short, or
+// starve the collector.
 func (c Config) buffersCannotFit(bytes int64) bool {
-	return c.BufferEvents > 0 && bytes > max(c.Memory.Room-c.WindowBytes()-c.Memory.Budget, c.Memory.Buffers)
+	return c.BufferEvents > 0 && bytes > c.Memory.ReplayCeiling()
 }
 
 // MemoryNote says what the memory limit has lowered, or is "" without a limit (R2792).
@@ -112,6 +113,18 @@ func (c Config) MemoryNote() string {
 		note += ", which lowers " + strings.Join(lowered, ", ")
 	}
 	return note
+}
+
+// SharedBuffersNote says what the replay buffers of all fleets get under the memory limit
+// (R2793). It is "" without a limit, or without the aep surface.
+func (c Config) SharedBuffersNote() string {
+	switch {
+	case !c.Memory.Limited() || !c.Serves("aep"):
+		return ""
+	case c.OwnBufferBytes:
+		return EnvBufferBytes + " is set, so the memory limit does not bound the replay buffers of all fleets together"
+	}
+	return "the replay buffers of all fleets without their own buffer_bytes share at most " + units.FormatSize(c.Memory.Replay())
 }
 
 // bindMemory binds SLUICE_MEMORY_LIMIT.

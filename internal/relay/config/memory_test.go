@@ -46,6 +46,7 @@ func TestOnlyWhatIsUnsetAndCannotFitIsLowered(t *testing.T) {
 	f("", limit+"256MiB", aep, "GOMEMLIMIT=200MiB", "AEP_BUFFER_BYTES=100MiB", "SLUICE_SEND_BUFFER=1MiB")
 	f("GOMEMLIMIT to 1536MiB, AEP_BUFFER_BYTES to 960MiB", limit+"2GiB", "SLUICE_PROFILE=large-node")
 	f("GOMEMLIMIT to 3GiB", limit+"4GiB")
+	f("GOMEMLIMIT to 6GiB, AEP_BUFFER_BYTES to 4GiB", limit+"8GiB", "SLUICE_PROFILE=large-node")
 	f("", limit+"512MiB", aep, "SLUICE_PROFILE=edge")
 	f("", limit+"4GiB", "SLUICE_PROFILE=edge")
 	f("", limit+"32GiB", "SLUICE_PROFILE=large-node")
@@ -67,6 +68,51 @@ func TestASettingThatCannotFitIsKeptWithAWarning(t *testing.T) {
 	if c := mustRead(t, "SLUICE_MEMORY_LIMIT=64MiB"); len(c.Warnings) != 1 {
 		t.Errorf("64 MiB: warnings %q", c.Warnings)
 	}
+}
+
+// Covers R2794.
+func TestOwnSizesAboveTwoThirdsOfTheRoomGetAWarning(t *testing.T) {
+	for _, limit := range []int64{256 << 20, 1 << 30, 4 << 30, 32 << 30} {
+		for _, size := range []int64{limit / 2, limit/2 + 1} {
+			want := size > limit/2
+			pair := fmt.Sprint("SLUICE_MEMORY_LIMIT=", limit)
+			c := mustRead(t, pair, fmt.Sprint("AEP_BUFFER_BYTES=", size))
+			if warned := len(c.Warnings) == 1; warned != want || c.BufferBytes != size {
+				t.Errorf("%s: AEP_BUFFER_BYTES=%d becomes %d, with the warnings %q", pair, size, c.BufferBytes, c.Warnings)
+			}
+			own := fmt.Sprintf("[fleet.default]\nbuffer_bytes = %d\n[fleet.b]\nbuffer_bytes = %d", size/2, size-size/2)
+			if got := mustRead(t, pair).FleetsTight(accessWithFleets(t, 0, own)); got != want {
+				t.Errorf("%s: tight is %v for fleets of %d bytes", pair, got, size)
+			}
+		}
+	}
+}
+
+// Covers R2794.
+func TestPresetsFitEveryLimit(t *testing.T) {
+	for _, preset := range []string{"", "edge", "large-node"} {
+		for limit := int64(tightMemoryBytes); limit <= 1<<40; limit += limit / 4 {
+			c := mustRead(t, fmt.Sprint("SLUICE_MEMORY_LIMIT=", limit), "SLUICE_PROFILE="+preset)
+			if len(c.Warnings) > 0 || c.MemoryTight() || c.FleetsTight(accessWithFleets(t, 3, "")) {
+				t.Errorf("%q under %d bytes: warnings %q, tight %v", preset, limit, c.Warnings, c.MemoryTight())
+			}
+		}
+	}
+}
+
+// Covers R2793.
+func TestTheNoteSaysWhatTheFleetsShare(t *testing.T) {
+	f := func(want string, pairs ...string) {
+		t.Helper()
+		if got := mustRead(t, pairs...).SharedBuffersNote(); !strings.HasSuffix(got, want) || (want == "" && got != "") {
+			t.Errorf("%q: %q, want %q", pairs, got, want)
+		}
+	}
+	f("")
+	f("", "SLUICE_MEMORY_LIMIT=4GiB", "SLUICE_SURFACES=sync")
+	f("share at most 2GiB", "SLUICE_MEMORY_LIMIT=4GiB")
+	f("share at most 16GiB", "SLUICE_MEMORY_LIMIT=32GiB", "SLUICE_PROFILE=large-node")
+	f("does not bound the replay buffers of all fleets together", "SLUICE_MEMORY_LIMIT=4GiB", "AEP_BUFFER_BYTES=1GiB")
 }
 
 // accessWithFleets returns an access file that has text, and names so many fleets.
@@ -141,10 +187,13 @@ func TestOperationsPageShowsWhatALimitLowers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := []string{"| Limit |", "| `GOMEMLIMIT` |", "| `AEP_BUFFER_BYTES` |", "| `SLUICE_SEND_BUFFER` |", "| live window |", "| each other budget, at most |"}
+	rows := []string{
+		"| Limit |", "| `GOMEMLIMIT` |", "| `AEP_BUFFER_BYTES` |", "(#several-fleets-under-one-limit) |",
+		"| `SLUICE_SEND_BUFFER` |", "| live window |", "| each other budget, at most |",
+	}
 	for limit := int64(256 << 20); limit <= 4<<30; limit *= 2 {
 		c := mustRead(t, "SLUICE_MEMORY_LIMIT="+strconv.FormatInt(limit, 10))
-		for i, n := range []int64{limit, c.MemoryLimitBytes, c.BufferBytes, int64(c.SendBufferBytes), c.WindowBytes(), c.Memory.Budget} {
+		for i, n := range []int64{limit, c.MemoryLimitBytes, c.BufferBytes, c.Memory.Replay(), int64(c.SendBufferBytes), c.WindowBytes(), c.Memory.Budget} {
 			rows[i] += " " + units.FormatSize(n) + " |"
 		}
 	}
