@@ -16,7 +16,7 @@ type Transport interface {
 	WantWritable()
 
 	// UnackedBytes returns how many bytes in the kernel the peer has not
-	// acknowledged (SIOCOUTQ), or 0 if unknown.
+	// acknowledged (SIOCOUTQ), or 0 if unknown; see UnackedCounter.
 	UnackedBytes() int
 
 	// CloseWrite sends a FIN after what was written. Reading continues.

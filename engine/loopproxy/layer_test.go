@@ -162,3 +162,13 @@ func TestWindowHolderIsPassedOn(t *testing.T) {
 		t.Errorf("the holder is %q", got)
 	}
 }
+
+func TestCountsUnackedIsThatOfTheSocket(t *testing.T) {
+	s := newRig().accept(balancer)
+	for _, hides := range []bool{false, true} {
+		s.HidesUnacked = hides
+		if loop.CountsUnacked(s.conn) == hides {
+			t.Errorf("the answer is wrong where HidesUnacked is %v", hides)
+		}
+	}
+}

@@ -210,3 +210,13 @@ func TestHasRoomIsThatOfTheSocket(t *testing.T) {
 		t.Errorf("room before the stall: %v, and after it: %v", hadRoom, hasRoom)
 	}
 }
+
+func TestCountsUnackedIsThatOfTheSocket(t *testing.T) {
+	p, _ := newRig(t).connect(clientConfig())
+	for _, hides := range []bool{false, true} {
+		p.socket.HidesUnacked = hides
+		if loop.CountsUnacked(p.app.t) == hides {
+			t.Errorf("the answer is wrong where HidesUnacked is %v", hides)
+		}
+	}
+}

@@ -78,7 +78,17 @@ func (c *conn) UnackedBytes() int {
 	if c.closed {
 		return 0
 	}
-	return unackedBytes(c.fd)
+	n, _ := unackedBytes(c.fd)
+	return n
+}
+
+// CountsUnacked implements loop.UnackedCounter.
+func (c *conn) CountsUnacked() bool {
+	if c.closed {
+		return true
+	}
+	_, known := unackedBytes(c.fd)
+	return known
 }
 
 // HasRoom implements loop.RoomReporter.

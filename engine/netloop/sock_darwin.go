@@ -7,12 +7,12 @@ import (
 )
 
 // unackedBytes returns the length of the send queue (getsockopt(2), SO_NWRITE).
-func unackedBytes(fd int) int {
+func unackedBytes(fd int) (n int, known bool) {
 	n, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_NWRITE)
 	if err != nil {
-		return 0
+		return 0, false
 	}
-	return n
+	return n, true
 }
 
 // limitUnsent makes a socket unwritable while its unsent data exceeds the given number of

@@ -29,12 +29,12 @@ func writeSocket(fd int, p []byte) (int, error) {
 }
 
 // unackedBytes returns the length of the send queue (tcp(7), SIOCOUTQ).
-func unackedBytes(fd int) int {
+func unackedBytes(fd int) (n int, known bool) {
 	n, err := unix.IoctlGetInt(fd, unix.SIOCOUTQ)
 	if err != nil {
-		return 0
+		return 0, false
 	}
-	return n
+	return n, true
 }
 
 // limitUnsent makes writes fall short once so many bytes are unsent, and reports
@@ -54,7 +54,8 @@ func sendMemory(fd int) int {
 	if info, known := memoryInfo(fd); known {
 		return int(info[unix.SK_MEMINFO_WMEM_QUEUED])
 	}
-	return unackedBytes(fd)
+	n, _ := unackedBytes(fd)
+	return n
 }
 
 // setKeepAlive enables keep-alive with the defaults of package net.

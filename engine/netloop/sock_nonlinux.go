@@ -37,4 +37,7 @@ func socketDrops(int) (drops uint32, known bool) { return 0, false }
 func releaseSendBuffer(int) bool { return false }
 
 // sendMemory returns the memory of the send queue.
-func sendMemory(fd int) int { return unackedBytes(fd) }
+func sendMemory(fd int) int {
+	n, _ := unackedBytes(fd)
+	return n
+}

@@ -4,8 +4,7 @@ package netloop
 
 import "time"
 
-// unackedBytes returns 0, which means unknown.
-func unackedBytes(int) int { return 0 }
+func unackedBytes(int) (n int, known bool) { return 0, false }
 
 // limitUnsent reports false, so that streams get a fixed buffer.
 func limitUnsent(int, int) bool { return false }

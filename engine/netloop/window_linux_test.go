@@ -3,6 +3,7 @@ package netloop
 import (
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -191,4 +192,22 @@ func TestHasRoomFollowsTheReader(t *testing.T) {
 	})
 	s.drain()
 	poll.Until(t, "room", hasRoom)
+}
+
+func TestAFailedCountOfUnackedBytesIsUnknown(t *testing.T) {
+	s := serveStreams(t, Config{})("a")
+	onLoop(t, s.l, func() {
+		if !loop.CountsUnacked(s.Transport) {
+			t.Error("Linux does not count for a TCP socket")
+		}
+	})
+	// The ioctl fails for this file as it does for a socket under gVisor.
+	file, err := os.Open(os.DevNull)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if c := (&conn{fd: int(file.Fd())}); c.CountsUnacked() || c.UnackedBytes() != 0 {
+		t.Error("a failed ioctl counts")
+	}
 }

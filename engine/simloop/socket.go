@@ -21,6 +21,8 @@ const Unlimited = -1
 type Socket struct {
 	// Forget makes the socket count what it takes and keep none of it.
 	Forget bool
+	// HidesUnacked makes the kernel unable to count unacknowledged bytes, as gVisor is.
+	HidesUnacked bool
 	// Written and Writes count bytes and calls.
 	Written int64
 	Writes  int
@@ -114,7 +116,15 @@ func (s *Socket) WantWritable() {
 }
 
 // UnackedBytes implements loop.Transport.
-func (s *Socket) UnackedBytes() int { return s.unacked }
+func (s *Socket) UnackedBytes() int {
+	if s.HidesUnacked {
+		return 0
+	}
+	return s.unacked
+}
+
+// CountsUnacked implements loop.UnackedCounter.
+func (s *Socket) CountsUnacked() bool { return !s.HidesUnacked }
 
 // HasRoom implements loop.RoomReporter.
 func (s *Socket) HasRoom() bool { return s.room != 0 }
