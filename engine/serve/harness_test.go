@@ -229,17 +229,19 @@ type sock struct {
 	out     []byte // what the peer can read
 	room    int    // bytes that the kernel still takes, negative without end
 	unacked int
-	writes  int // calls of Write
-	want    bool
-	fin     bool
-	doomed  bool
-	aborted bool
-	ended   bool // OnClose was called
-	broken  error
-	streams bool   // StreamBuffers was called
-	read    int    // bytes of out that answers took
-	escaped any    // a panic that came out of the handler
-	lent    []byte // memory of OnData, overwritten after each call
+	// hidesUnacked says that a 0 in unacked means "unknown".
+	hidesUnacked bool
+	writes       int // calls of Write
+	want         bool
+	fin          bool
+	doomed       bool
+	aborted      bool
+	ended        bool // OnClose was called
+	broken       error
+	streams      bool   // StreamBuffers was called
+	read         int    // bytes of out that answers took
+	escaped      any    // a panic that came out of the handler
+	lent         []byte // memory of OnData, overwritten after each call
 }
 
 // dial opens a connection without a bound on what its peer reads.
@@ -271,10 +273,12 @@ func (s *sock) Write(p []byte) (int, error) {
 
 func (s *sock) WantWritable()     { s.want = true }
 func (s *sock) UnackedBytes() int { return s.unacked }
-func (s *sock) CloseWrite()       { s.fin = true }
-func (s *sock) Close()            { s.doomed = true }
-func (s *sock) Abort()            { s.doomed, s.aborted = true, true }
-func (s *sock) StreamBuffers()    { s.streams = true }
+
+func (s *sock) CountsUnacked() bool { return !s.hidesUnacked }
+func (s *sock) CloseWrite()         { s.fin = true }
+func (s *sock) Close()              { s.doomed = true }
+func (s *sock) Abort()              { s.doomed, s.aborted = true, true }
+func (s *sock) StreamBuffers()      { s.streams = true }
 
 // RemoteAddr implements loop.Transport.
 func (s *sock) RemoteAddr() netip.AddrPort {
