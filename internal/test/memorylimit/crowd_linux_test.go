@@ -62,18 +62,18 @@ func (r *relay) fetch(token, session string, pause time.Duration) (events int) {
 	}
 }
 
-// Covers R423, R2796 and R2799.
-func TestASlowCrowdGetsThrough(t *testing.T) {
-	slow.Only(t)
-	const readers, events = 3000, 125
+// fetchAsACrowd lets each of the readers fetch about 1 MB at 160 kB/s, and begin again if it
+// fails. It returns the number of shortages once all have finished.
+func fetchAsACrowd(t *testing.T, readers, eventBytes int) (shortages float64) {
+	events := 1_000_000 / eventBytes
+	pause := time.Duration(eventBytes) * time.Second / 160_000
 	r := startWithFullBuffers(t)
-	r.await("the replay is accepted", func() bool { return r.post(tokenOfFleet(0), r.batch("job", events, 8000)) == 202 })
+	r.await("the replay is accepted", func() bool { return r.post(tokenOfFleet(0), r.batch("job", events, eventBytes)) == 202 })
 
-	// Each fetches 1 MB at 160 kB/s, and begins again if it fails.
-	var done [readers]bool
+	done := make([]bool, readers)
 	var finished atomic.Int64
 	r.repeat(readers, func(i int) {
-		if !done[i] && r.fetch(tokenOfFleet(0), "job", 50*time.Millisecond) == events {
+		if !done[i] && r.fetch(tokenOfFleet(0), "job", pause) == events {
 			done[i] = true
 			finished.Add(1)
 		}
@@ -83,8 +83,50 @@ func TestASlowCrowdGetsThrough(t *testing.T) {
 		r.await(fmt.Sprint(n+1, " readers have finished"), func() bool { return finished.Load() > n })
 	}
 	t.Logf("%v refused, %v disconnected", r.metric(refusals), r.metric(disconnects))
-	if n := r.metric("sluice_memory_shortages_total"); n > 0 && !chargesSockets(t) {
+	return r.metric("sluice_memory_shortages_total")
+}
+
+// Covers R423, R2796 and R2799.
+func TestASlowCrowdGetsThrough(t *testing.T) {
+	slow.Only(t)
+	if n := fetchAsACrowd(t, 3000, 8000); n > 0 && !chargesSockets(t) {
 		t.Errorf("%v shortages", n)
+	}
+}
+
+// Each reader holds a whole event, so these crowds do not fit. Covers R2796 and R2799.
+func TestACrowdThatCausesShortagesStillFinishes(t *testing.T) {
+	slow.Only(t)
+	for _, readers := range []int{3000, 4000} {
+		t.Run(fmt.Sprint(readers), func(t *testing.T) { fetchAsACrowd(t, readers, 30_000) })
+	}
+}
+
+// A steady reader can acknowledge nothing for seconds. Covers R2796.
+func TestASmallBacklogOutlastsTheLargeOnesOfTheStalled(t *testing.T) {
+	slow.Only(t)
+	const events = 30
+	r := startWithFullBuffers(t)
+	stallBehind := func(session string, events int) *relaytest.Stream {
+		s, err := relaytest.OpenStream(r.Addr, streamOf(session), relaytest.StreamOptions{Token: tokenOfFleet(0), RecvBytes: 4 << 10})
+		fixture.NoError(t, err)
+		t.Cleanup(func() { _ = s.Reset() })
+		r.post(tokenOfFleet(0), r.batch(session, events, 8000))
+		return s
+	}
+	small := stallBehind("small", events)
+	r.await("stalled readers are disconnected", func() bool {
+		stallBehind(fmt.Sprint("large", r.seq.Load()), 125)
+		time.Sleep(100 * time.Millisecond)
+		return r.metric(disconnects) > 0
+	})
+	r.await("the shortage ends", func() bool { return r.metric("sluice_memory_short") == 0 })
+	for got := 0; got < events; {
+		block, err := small.Next(patience)
+		fixture.NoError(t, err)
+		if block.IsEvent() {
+			got++
+		}
 	}
 }
 
