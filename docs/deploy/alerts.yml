@@ -135,7 +135,7 @@ groups:
           severity: critical
         annotations:
           summary: "The relay refuses all new connections for lack of memory. Raise the limit."
-          description: "sluice_memory_short: 1 while memory is short, otherwise 0. The relay then disconnects stalled readers, and refuses new connections if that does not help."
+          description: "sluice_memory_short: 1 while memory is short, otherwise 0. The relay then disconnects stalled readers. If that does not help, it disconnects slow ones too, and refuses new connections."
 
       - alert: SluiceFleetHeld
         expr: 'sluice_fleet_held_seconds{for!="history"} > 3'

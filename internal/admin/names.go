@@ -43,7 +43,7 @@ func (s *Snapshot) Metrics() report.Metrics {
 	m.Gauge("sluice_memory_limit_bytes", "Memory that the relay may use (SLUICE_MEMORY_LIMIT, or the container's limit), or 0 without a limit.", s.Memory.LimitBytes)
 	m.Gauge("sluice_memory_used_bytes", "Memory of the process and its sockets. It includes what Go has not yet freed, but no cached files. Up to 81 % of the limit is normal.", s.Memory.UsedBytes)
 	m.Gauge("sluice_memory_needed_bytes", "sluice_memory_used_bytes less what Go has not yet freed. At 75 % of the limit, memory is short.", s.Memory.NeededBytes)
-	m.Gauge("sluice_memory_short", "1 while memory is short, otherwise 0. The relay then disconnects stalled readers, and refuses new connections if that does not help.", s.Memory.Short)
+	m.Gauge("sluice_memory_short", "1 while memory is short, otherwise 0. The relay then disconnects stalled readers. If that does not help, it disconnects slow ones too, and refuses new connections.", s.Memory.Short)
 	m.Counter("sluice_memory_shortages_total", "Times that memory has become short.", s.Memory.Shortages)
 
 	m.Gauge("sluice_descriptors_open", "File descriptors in use.", s.Descriptors.Open)

@@ -163,8 +163,9 @@ func (l *accessLoader) apply(tokens []string, access *auth.Access) (attrs []any,
 		}
 	}
 	if l.cfg.FleetsTight(access) && (old == nil || !l.cfg.FleetsTight(old)) {
+		held, margin := l.cfg.FleetBytes(access)
 		l.log.Warn(config.FleetsTightWarning,
-			"fleets", fleets, "buffer_bytes", l.cfg.FleetBytes(access), "memory_limit_bytes", l.cfg.MemoryLimitBytes)
+			"fleets", fleets, "buffer_bytes", held, "margin_bytes", margin, "memory_limit_bytes", l.cfg.MemoryLimitBytes)
 	}
 	return attrs, nil
 }

@@ -305,3 +305,14 @@ func TestSharedBuffersLeaveTheCollectorItsMargin(t *testing.T) {
 		t.Errorf("the buffers may hold %d bytes, and went from %d to %d", room, before, after)
 	}
 }
+
+func TestABufferThatTheLimitHasLoweredNamesTheLimit(t *testing.T) {
+	h, fleets, log := limitedHub(1<<20, 1)
+	h.Memory.Margin = 1 << 19
+	f := fleets[0]
+	f.Buffers = session.New(session.Config{Bytes: h.Memory.Replay()}, h.Events)
+	h.noteOutcome(f, eventWith(t, "s", "x.test.note.added", ""), session.Outcome{Trimmed: 1})
+	if !strings.Contains(log.String(), "raise the memory limit") {
+		t.Errorf("the log has %q", log)
+	}
+}

@@ -51,21 +51,22 @@ const FleetsTightWarning = "the replay buffers of all fleets together could fill
 
 // FleetsTight is [Config.MemoryTight] for all the fleets of an access file.
 func (c Config) FleetsTight(access *auth.Access) bool {
-	own, wanted := c.fleetWants(access)
+	own, _ := c.fleetWants(access)
 	cannotFit := c.Memory.Limited() && c.buffersCannotFit(own)
 	if own > 0 && (cannotFit || c.exceedsMemory(own)) {
 		return true
 	}
-	// The shared part always fits the memory limit, but Go's soft limit may be far lower. Buffers
-	// includes the collector's margin, which sizes of the fleets' own must not use up either.
-	return own+min(wanted, c.Memory.Buffers) > c.MemoryLimitBytes
+	// The shared part always fits the memory limit, but Go's soft limit may be far lower.
+	held, margin := c.FleetBytes(access)
+	return held+margin > c.MemoryLimitBytes
 }
 
-// FleetBytes returns how many bytes the replay buffers of an access file's fleets can
-// really hold.
-func (c Config) FleetBytes(access *auth.Access) int64 {
+// FleetBytes returns how many bytes the replay buffers of an access file's fleets can really
+// hold, and how many more they leave to the collector, although they would fill them (R2792).
+func (c Config) FleetBytes(access *auth.Access) (held, margin int64) {
 	own, wanted := c.fleetWants(access)
-	return own + min(wanted, c.Memory.Replay())
+	shared := min(wanted, c.Memory.Replay())
+	return own + shared, min(wanted-shared, c.Memory.Margin)
 }
 
 // fleetWants sums up the sizes of the fleets' replay buffers. wanted is for the fleets that

@@ -163,6 +163,20 @@ func TestFleetsAreTightIfTheyCanOutgrowTheSoftLimit(t *testing.T) {
 }
 
 // Covers R2794.
+func TestWhatTheFleetsCanHold(t *testing.T) {
+	f := func(fleets int, wantHeldMiB, wantMarginMiB int64) {
+		t.Helper()
+		held, margin := mustRead(t, "SLUICE_MEMORY_LIMIT=4GiB").FleetBytes(accessWithFleets(t, fleets, ""))
+		if held != wantHeldMiB<<20 || margin != wantMarginMiB<<20 {
+			t.Errorf("%d fleets hold %d MiB, beside a margin of %d", fleets, held>>20, margin>>20)
+		}
+	}
+	f(1, 1040, 0)
+	f(65, 2048, 16)
+	f(200, 2048, 448)
+}
+
+// Covers R2794.
 func TestDefaultFleetsFitEveryLimit(t *testing.T) {
 	access := accessWithFleets(t, auth.DefaultMaxFleets-1, "")
 	for limit := int64(minMemoryBytes); limit <= 1<<40; limit += limit / 4 {
