@@ -94,11 +94,11 @@ func TestASlowCrowdGetsThrough(t *testing.T) {
 	}
 }
 
-// Each reader holds a whole event, so these crowds do not fit. Covers R2796 and R2799.
+// Each reader holds a whole event, so this crowd does not fit. Covers R2796 and R2799.
 func TestACrowdThatCausesShortagesStillFinishes(t *testing.T) {
 	slow.Only(t)
-	for _, readers := range []int{3000, 4000} {
-		t.Run(fmt.Sprint(readers), func(t *testing.T) { fetchAsACrowd(t, readers, 30_000) })
+	if fetchAsACrowd(t, 4000, 60_000) == 0 {
+		t.Error("the crowd has caused no shortage")
 	}
 }
 
