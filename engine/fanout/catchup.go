@@ -207,7 +207,7 @@ func (m *Member) feedContained(d distance, deadline time.Time) {
 			s.disconnect(m, DisconnectPanic)
 		}
 	}()
-	s.pacer.offer(m)
+	defer m.countWritten(s.pacer.offer(m), m.out.taken)
 	m.feed(d, deadline)
 	if m.loading() {
 		m.load(d, deadline)

@@ -40,6 +40,13 @@ const (
 	// These bound the work of one round of probes to about a turn.
 	sampleMembers = 16
 	maxSamples    = 64
+	// crowdMembers unserved members of a sample are a crowd, however large the other crowds are.
+	crowdMembers = sampleMembers / 2
+	// Fewer members must get 1/leastShare as many bytes as the crowd that gets most. A share of
+	// the sum would not do, because none of many equal crowds has one.
+	leastShare = 4
+	// Each round of probes forgets 1/writtenDecay of the bytes that were written.
+	writtenDecay = 16
 	// maxWeighed is how many entries a probe looks at. It estimates a longer range from those.
 	maxWeighed = 512
 )
@@ -55,6 +62,10 @@ const (
 // and calls a member unserved if its socket mostly has room. How much one write takes would not
 // tell, because that depends on the network.
 //
+// But on a loop that others keep busy, even a slow peer's socket stands empty, and slowing its own
+// publishers would not help it. So unserved members count only if they are a crowd, or get a real
+// part of what the loop writes to all who are behind.
+//
 // A sample of each source's members is enough, because they take turns. Members enter it when they
 // are served, and the probes alone remove them. So those that have stalled cost nothing, and no
 // other code has a count to keep. Owned by the loop.
@@ -64,13 +75,15 @@ type pacer struct {
 	log *stream.Log
 
 	samples map[Publishers]*sample
+	others  int64      // like sample.written, for the members that belong to none, such as replays
 	timer   loop.Timer // scheduled while there are samples
 }
 
 // sample is some members of the same publishers.
 type sample struct {
 	members []probed
-	paces   bool // EndPace is due
+	written int64 // recently, to all of those publishers' members that are behind
+	paces   bool  // EndPace is due
 }
 
 // probed is what the last probe saw of a member.
@@ -86,23 +99,44 @@ func (p *pacer) init(lp *loop.Loop, log *stream.Log) {
 	p.timer.Fire = p.probeAll
 }
 
-// offer adds a member that is being served to its sample, if it is far behind and there is room.
-func (p *pacer) offer(m *Member) {
+// offer adds a member that is about to be served to its sample, if it is far behind and there is
+// room. It returns the counter of the bytes that are written to members like it.
+func (p *pacer) offer(m *Member) (written *int64) {
 	isFar := m.selfPaced || (m.lag != nil && m.lag.queue.bytes > m.set.limits.SoftBytes)
-	if !isFar || m.sampled {
-		return
+	if !isFar && len(p.samples) == 0 {
+		return &p.others
 	}
 	from := m.publishers()
 	if from == nil {
+		return &p.others
+	}
+	if isFar && !m.sampled {
+		p.add(m, from)
+	}
+	if s := p.samples[from]; s != nil {
+		return &s.written
+	}
+	return &p.others
+}
+
+// countWritten ends a turn for which offer has returned written. Before that turn, the member's
+// socket had taken takenBytes.
+func (m *Member) countWritten(written *int64, takenBytes int64) { *written += m.out.taken - takenBytes }
+
+func (p *pacer) add(m *Member, from Publishers) {
+	s := p.samples[from]
+	hasPlace := (s == nil && len(p.samples) < maxSamples) || (s != nil && s.hasPlaceFor(m))
+	// A kernel that does not count unacknowledged bytes cannot be trusted about room either:
+	// gVisor reports room once a byte is free, but wakes the writer only at half of the buffer.
+	if !hasPlace || !loop.CountsUnacked(m.Sink()) {
 		return
 	}
-	s := p.samples[from]
-	if s == nil && len(p.samples) < maxSamples {
+	if len(p.samples) == 0 {
+		p.others = 0 // no probe has let it decay
+	}
+	if s == nil {
 		s = new(sample)
 		p.samples[from] = s
-	}
-	if s == nil || !s.hasPlaceFor(m) {
-		return
 	}
 	m.sampled = true
 	s.members = append(s.members, probed{Member: m, at: m.nextUnsent()})
@@ -122,8 +156,14 @@ func (p *pacer) schedule() {
 
 func (p *pacer) probeAll() {
 	defer p.schedule()
+	most := p.others
+	for _, s := range p.samples {
+		most = max(most, s.written)
+	}
+	p.others -= p.others / writtenDecay
 	for from, s := range p.samples {
-		p.probe(s, from)
+		p.probe(s, from, s.written >= most/leastShare)
+		s.written -= s.written / writtenDecay
 		if len(s.members) == 0 {
 			delete(p.samples, from)
 		}
@@ -138,8 +178,9 @@ func (p *passed) add(bytes int64) {
 	p.bytes += bytes
 }
 
-// probe looks at each member of a sample, and reports to their publishers.
-func (p *pacer) probe(s *sample, from Publishers) {
+// probe looks at each member of a sample, and reports to their publishers. isCostly says that
+// those publishers' members are a real part of the loop's work.
+func (p *pacer) probe(s *sample, from Publishers, isCostly bool) {
 	var unserved, atRisk passed
 	waitsNow := false
 	for i := range s.members {
@@ -169,11 +210,13 @@ func (p *pacer) probe(s *sample, from Publishers) {
 		m.sampled = m.score > minScore
 	}
 	s.members = slices.DeleteFunc(s.members, func(m probed) bool { return !m.sampled })
+	isCrowd := unserved.members+atRisk.members >= crowdMembers
 	if atRisk.members > 0 { // they alone set the pace
 		unserved = atRisk
 	}
 	// A pace outlasts a moment in which all sockets are full, or a flood would gain from each.
 	waitsNow = waitsNow || (s.paces && unserved.members > 0)
+	waitsNow = waitsNow && (isCrowd || isCostly)
 	if waitsNow {
 		from.Pace(unserved.bytes / unserved.members)
 	} else if s.paces {

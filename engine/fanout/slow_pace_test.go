@@ -219,3 +219,48 @@ func TestReplaysDoNotThinOutTheTurnsOfASelfPacedMember(t *testing.T) {
 		t.Errorf("it has got %d of 300,000 bytes", c.Socket.Written)
 	}
 }
+
+// Covers FANOUT-11 and R425.
+func TestOnlyACrowdIsWaitedForBesideAMuchLargerOne(t *testing.T) {
+	for _, c := range []struct {
+		few, many int
+		want      bool
+	}{{1, 0, true}, {1, 3, true}, {1, 40, false}, {7, 100, false}, {8, 100, true}} {
+		f := newFallen(t, c.few, queuesAll)
+		large := &fallen{Engine: f.Engine, t: t}
+		large.join(c.many, fanout.Plan{})
+		f.publish(1000, 0, "s")
+		f.read(f.Conns, 5, 0, 5)
+		if f.isPaced != c.want || large.isPaced != (c.many > 0) {
+			t.Errorf("%+v: paced are %v and %v", c, f.isPaced, large.isPaced)
+		}
+	}
+}
+
+// Covers FANOUT-11.
+func TestOneMemberIsWaitedForOnlyOnceACrowdOfReplaysHasEnded(t *testing.T) {
+	f := newFallen(t, 1, queuesAll)
+	f.publish(900, 0, "s")
+	f.join(40, fromBuffers)
+	f.read(f.Conns, 5, 0, 5)
+	if f.calls > 0 {
+		t.Errorf("beside the replays, it has paced %d times", f.calls)
+	}
+	f.read(f.Conns[:1], 10, 0, 8)
+	if !f.isPaced {
+		t.Error("the replays still count")
+	}
+}
+
+// Covers R425.
+func TestNobodyIsPacedWhereTheKernelCannotTell(t *testing.T) {
+	f := newFallen(t, 40, queuesAll)
+	for _, c := range f.Conns {
+		c.Socket.HidesUnacked = true
+	}
+	f.publish(1000, 0, "s")
+	f.read(f.Conns, 5, 0, 5)
+	if f.calls > 0 {
+		t.Errorf("it has paced %d times", f.calls)
+	}
+}

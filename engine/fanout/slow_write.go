@@ -21,7 +21,7 @@ const maxPieceBytes = 128 << 10
 // then the queue in pieces, then whatever the member's state allows. Loop
 // only.
 func (m *Member) Writable() {
-	m.set.pacer.offer(m)
+	defer m.countWritten(m.set.pacer.offer(m), m.out.taken)
 	until := m.out.taken + bytesAtOnce
 	// Gathering what the socket then declines is wasted, so the pieces begin small.
 	size := m.set.limits.LagBytes

@@ -68,6 +68,9 @@ func (o *connSink) WantWritable() {
 // HasRoom lets fanout tell a slow reader from one that waits for the loop.
 func (o *connSink) HasRoom() bool { return loop.HasRoom(o.tr) }
 
+// CountsUnacked lets fanout tell whether it can rely on HasRoom.
+func (o *connSink) CountsUnacked() bool { return loop.CountsUnacked(o.tr) }
+
 // UnackedBytes lets fanout see the progress of a slow reader.
 func (o *connSink) UnackedBytes() int { return o.tr.UnackedBytes() }
 
