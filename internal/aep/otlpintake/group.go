@@ -116,6 +116,7 @@ func (g *group) submit() {
 		// it is certain whether the events were stored.
 		first.intake.store.Submit(store.Submission{
 			Worker: first.Worker, Fleet: first.Fleet, Events: events, From: g, Sender: first.Grant, Pipelined: true,
+			Unpaced: true, // exports queue for their sessions, so their waits would add up
 		})
 	}
 }

@@ -22,6 +22,8 @@ type Submission struct {
 	// must not time out, because storing the later ones without it would leave a hole in its
 	// session. OpenTelemetry exports set it too, so that they do not time out.
 	Pipelined bool
+	// Unpaced marks events that never wait for their fleet's subscribers (R425).
+	Unpaced bool
 	// MayWait marks a pipelined event that may wait for a shared commit (R1910).
 	MayWait bool
 	// Ahead marks the audit copy of a command, which may be stored ahead of other waiting

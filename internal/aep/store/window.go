@@ -147,6 +147,9 @@ func (g *admissionWindow) admitLocked(sub *Submission) bool {
 	case g.hasRoomLocked() && g.mayOvertakeLocked() && g.paces.allow(sub):
 		g.paces.pay(sub)
 		sub.room = inWindow
+	case sub.Unpaced && len(g.paces) > 0: // in the queue, it would wait for the pace
+		g.paces.pay(sub)
+		sub.room = inWindow
 	case g.hasRoomLocked() && sub.isLight(from) && g.lightWaiting == 0 && g.paces.lend():
 		g.paces.borrow(sub)
 		sub.room = inWindow
