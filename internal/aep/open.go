@@ -104,6 +104,7 @@ func (m *Module) attach(h *surface.Host) *running {
 			Auth: h.Auth, Log: h.Log, Events: h.Events, Buffers: h.Buffers, Started: h.Started,
 			Memory: h.Memory, WantedBufferBytes: h.WantedBufferBytes, OwnBufferBytes: h.OwnBufferBytes,
 			UsageDays: m.UsageDays,
+			PaceOff:   !m.Pace,
 			Rate:      limit.NewRate(m.IngestRate, m.IngestBurst, h.Started),
 		},
 		Guard:          h.Guard,

@@ -73,6 +73,8 @@ type Module struct {
 	// Delay is how long routine events may wait for a subscriber that does not say,
 	// and MinDelay the least that one gets.
 	Delay, MinDelay time.Duration
+	// Pace says that publishers wait for subscribers who have fallen behind together.
+	Pace bool
 	// WatchTick is the time between two rows of one session.
 	WatchTick time.Duration
 	// IngestRate is the number of events per second that one client address may
@@ -143,6 +145,8 @@ func (m *Module) Declare(s *settings.Set) {
 		"how long a busy relay may hold routine events for a subscriber that asks for no delay, such as 250ms; at most 10s")
 	s.Add("SLUICE_MIN_DELAY", "0", settings.Seconds(&m.MinDelay, 0, aep.MaxDelay),
 		"minimum delay of routine events for every subscriber; at most 10s")
+	s.Add("SLUICE_PACE", "on", settings.Enum(&m.Pace, "on off", true, false),
+		"slow a fleet's busy publishers while its subscribers catch up together: on or off")
 	s.Add("SLUICE_WATCH_TICK", aepserver.DefaultWatchTick.String(), settings.Seconds(&m.WatchTick, minWatchTick, maxWatchTick),
 		"how often watchers of sessions get the rows that have changed, from 10ms to 1m")
 	s.Add("SLUICE_BOARD", "on", settings.Enum(&m.Board, "on off", true, false),

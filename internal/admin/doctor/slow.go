@@ -94,7 +94,8 @@ var holdAdvice = map[string]string{
 	"filters": "its new subscriptions are refused: have it close unused connections, or use smaller filters",
 	"state":   "its events wait or get 429: raise the relay's memory limit, or else lower SLUICE_USAGE_DAYS or delete its sessions, as the relay's log says",
 
-	"subscribers": "its events arrive late until its subscribers have caught up: if that recurs, have it publish less, or give the relay more cores",
+	"subscribers": "its events arrive late until its subscribers have caught up: if that recurs, have it publish less, or give the relay more cores; " +
+		"SLUICE_PACE=off stops the waiting, but they may then never catch up",
 }
 
 // checkFleets names the fleets that are held now (R2822).

@@ -251,7 +251,7 @@ func TestWhatIsBriefOrNormalIsNoWarning(t *testing.T) {
 	f(recent+heldMetric+`{fleet="a",for="events"} 0.7`, OK, "no fleet")
 	f(recent+heldMetric+`{fleet="a",for="history"} 900`, OK, "no fleet")
 	f(recent+heldMetric+`{fleet="a",for="filters"} 0.1`, Warn, "smaller filters")
-	f(recent+heldMetric+`{fleet="a",for="subscribers"} 5`, Warn, "until its subscribers have caught up")
+	f(recent+heldMetric+`{fleet="a",for="subscribers"} 5`, Warn, "SLUICE_PACE=off")
 }
 
 // Covers R2823.

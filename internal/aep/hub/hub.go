@@ -34,6 +34,8 @@ type Config struct {
 	WantedBufferBytes int64
 	OwnBufferBytes    bool
 	UsageDays         int // for how many days totals are kept
+	// PaceOff says that publishers never wait for their subscribers (R425).
+	PaceOff bool
 }
 
 // Hub is the table of fleets. Lookups take no lock. Any goroutine.

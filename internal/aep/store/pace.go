@@ -177,6 +177,9 @@ func (g *admissionWindow) tickPacesLocked(f *hub.Fleet, tick int64) {
 // waits for a reader of all fleets, because any of them may be the cause. A plain token is such a
 // reader, but counts for the default fleet while no other one publishes.
 func (s *Store) Publishers(w *Worker, g *auth.Grant, f *hub.Fleet) fanout.Publishers {
+	if s.hub.PaceOff {
+		return nil
+	}
 	if g.AllFleets && !(g.IsPlain() && s.admission.publishesAlone(f)) {
 		return nil
 	}

@@ -80,7 +80,7 @@ func TestDefaults(t *testing.T) {
 			SendBufferBytes: 262_144, Compress: fanout.CompressAuto, GCPercent: 100, MemoryLimitBytes: NoMemoryLimit,
 		},
 		Module: aep.Module{
-			MaxBodyBytes: 16_777_216, MaxExportBytes: 64 << 20, Board: true, Push: true, UsageDays: 400, MaxBatchEvents: 10_000, MaxFrom: 500, WatchTick: time.Second,
+			MaxBodyBytes: 16_777_216, MaxExportBytes: 64 << 20, Board: true, Push: true, Pace: true, UsageDays: 400, MaxBatchEvents: 10_000, MaxFrom: 500, WatchTick: time.Second,
 			History: aep.History{MaxAge: 7 * 24 * time.Hour, Sync: true}, Cluster: aep.Cluster{Name: "sluice"},
 		},
 		Sync: syncserver.DefaultConfig(), Firehose: firehoseserver.DefaultSettings(), AEPWS: aepwsserver.DefaultSettings(),
@@ -100,7 +100,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 	got := mustRead(t,
 		"AEP_PORT=0", "AEP_HOST=relay.lan", "AEP_ORIGINS=https://dash.example, http://host:8080",
 		"AEP_TOKEN=t0p", "AEP_BUFFER=1", "AEP_MAX_SESSIONS=2", "AEP_MAX_BODY=3", "AEP_MAX_BATCH=4", "SLUICE_MAX_EXPORT=33",
-		"AEP_MAX_FROM=5", "SLUICE_BOARD=off", "SLUICE_PUSH=off", "SLUICE_USAGE_DAYS=18", "SLUICE_PUSH_HOSTS=Push.example", "AEP_BUFFER_BYTES=6", "SLUICE_MAX_CONNS=7", "SLUICE_LOOPS=8",
+		"AEP_MAX_FROM=5", "SLUICE_BOARD=off", "SLUICE_PACE=off", "SLUICE_PUSH=off", "SLUICE_USAGE_DAYS=18", "SLUICE_PUSH_HOSTS=Push.example", "AEP_BUFFER_BYTES=6", "SLUICE_MAX_CONNS=7", "SLUICE_LOOPS=8",
 		"SLUICE_LOG_FORMAT=JSON", "SLUICE_LOG_LEVEL=Warn", "AEP_TOKEN_FILE=/run/tokens", "SLUICE_ADMIN=[::1]:9",
 		"SLUICE_ACCESS=/run/access",
 		"SLUICE_MAX_CONNS_PER_IP=6", "SLUICE_INGEST_RATE=10", "SLUICE_INGEST_BURST=11", "SLUICE_DRAIN=12s",
