@@ -25,7 +25,7 @@ const (
 // admission is the store's flow control. It shares the event loops' time among the fleets that
 // publish, and keeps the queues of an overloaded relay short. Each fleet has an
 // [admissionWindow], whose size comes from [sizing]. Without a history, a fleet that publishes
-// alone needs a window only while it has a [pace]. Any goroutine.
+// alone needs no window. Any goroutine.
 type admission struct {
 	byFleet sync.Map // *admissionWindow by *hub.Fleet
 
@@ -78,9 +78,6 @@ func (a *admission) windowOf(f *hub.Fleet) *admissionWindow {
 func (a *admission) resizeLocked(g *admissionWindow) {
 	shared := a.isShared()
 	g.size = a.sizing.window(shared)
-	if !shared && a.sizing.alone.Load() == 0 { // there is no history
-		g.size = pacedWindow
-	}
 	if shared && g.noisy {
 		// A noisy fleet (one that publishes far more than the others) needs a higher minimum
 		// for its admission window. Its events count against the window until they are written
@@ -90,14 +87,21 @@ func (a *admission) resizeLocked(g *admissionWindow) {
 	}
 }
 
-// Submit stores the events in order, as soon as their fleet's admission window has room
-// (R1801). It reports the outcome to their submitter exactly once. Loop only.
+// Submit stores the events in order, as soon as their fleet's pace (R425) and its admission window
+// (R1801) let them pass. It reports the outcome to their submitter exactly once. Loop only.
 func (s *Store) Submit(sub Submission) Progress {
+	if sub.Fleet.Paced.Load() && s.holdForPace(sub) {
+		return Blocked
+	}
+	return s.admit(sub)
+}
+
+// admit is Submit for events that have passed the pace.
+func (s *Store) admit(sub Submission) Progress {
 	a := &s.admission
 	a.notePublisher(sub.Fleet)
 	shared := a.isShared()
-	hasWindow := shared || s.Durable() || sub.Fleet.Paced.Load()
-	if !hasWindow || a.stalled.Load() {
+	if (!shared && !s.Durable()) || a.stalled.Load() {
 		return s.backend.Submit(sub)
 	}
 	g := a.windowOf(sub.Fleet)
@@ -113,19 +117,14 @@ func (s *Store) Submit(sub Submission) Progress {
 		a.detector.judgeLocked(g)
 	}
 	a.resizeLocked(g)
-	if g.busyLocked() || len(g.paces) > 0 {
+	if g.busyLocked() {
 		s.catchUpLocked(g)
 	}
 	admitted := g.admitLocked(&sub)
-	why := hub.HeldForEvents
-	if !g.paces.allow(&sub) {
-		why = hub.HeldForSubscribers
-	}
 	g.mu.Unlock()
 	if admitted {
 		return s.backend.Submit(sub)
 	}
-	sub.Fleet.NoteHeld(why)
 	return s.hold(g, sub)
 }
 
@@ -133,9 +132,8 @@ func (s *Store) Submit(sub Submission) Progress {
 // limit of its own: the memory budgets for input and for OpenTelemetry exports bound it.
 func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 	a := &s.admission
-	sub.MayWait = false
-	s.RequestCommit(sub.Worker)
-	h := &heldSubmission{Submission: sub, opened: sub.Fleet.BeginSessions(sub.Events)}
+	sub.Fleet.NoteHeld(hub.HeldForEvents)
+	h := s.newHeld(sub)
 	a.mu.Lock()
 	g.mu.Lock()
 	g.holdLocked(h)
@@ -150,16 +148,31 @@ func (s *Store) hold(g *admissionWindow, sub Submission) Progress {
 	return Blocked
 }
 
+// newHeld prepares a submission for a wait, which heldSubmission.resume ends. Loop only.
+func (s *Store) newHeld(sub Submission) *heldSubmission {
+	sub.MayWait = false
+	s.RequestCommit(sub.Worker)
+	return &heldSubmission{Submission: sub, opened: sub.Fleet.BeginSessions(sub.Events)}
+}
+
+// resume tells the sender how far its submission has got after the wait. Loop only.
+func (h *heldSubmission) resume(progress Progress) {
+	h.Fleet.EndOpening(h.opened)
+	if from, ok := h.From.(Pipeline); ok && progress == Queued {
+		from.OnQueued()
+	}
+}
+
 // catchUpLocked frees the room in a fleet's admission window that is taken by events which
-// every loop has matched against its subscriptions. If the window is still at least half full, or
-// out of credit, it wakes the loops that are behind: a loop is not woken for events that match
-// none of its subscriptions, so it may be asleep without having read them.
+// every loop has matched against its subscriptions. If the window is still at least half full,
+// it wakes the loops that are behind: a loop is not woken for events that match none of its
+// subscriptions, so it may be asleep without having read them.
 func (s *Store) catchUpLocked(g *admissionWindow) {
 	if len(g.unmatched) == 0 {
 		return
 	}
 	g.matchedLocked(s.passedLocked(g))
-	if len(g.unmatched) == 0 || (!g.busyLocked() && g.paces.areSettled()) {
+	if len(g.unmatched) == 0 || !g.busyLocked() {
 		return
 	}
 	s.wakeLoopsBehind(g.unmatched[len(g.unmatched)-1].before)
@@ -220,19 +233,16 @@ func (s *Store) releaseHeld() {
 		return
 	}
 	a.mu.Lock()
-	defer a.mu.Unlock() // held while posting, so that a sender's released requests keep their order
+	defer a.mu.Unlock() // held while posting, so that a sender's requests keep their order
 	waitsForLoops := false
 	for g := range a.holding {
 		g.mu.Lock()
 		a.resizeLocked(g)
 		s.catchUpLocked(g)
-		if s.IsShut() {
-			g.paces = nil
-		}
 		released := g.releaseLocked(a.stalled.Load())
 		if g.waiting.Len() == 0 {
 			delete(a.holding, g)
-		} else if len(g.unmatched) > 0 && !g.hasRoomLocked() {
+		} else if len(g.unmatched) > 0 {
 			waitsForLoops = true
 		}
 		g.mu.Unlock()
@@ -252,14 +262,11 @@ func (s *Store) releaseHeld() {
 // has reserved for this sender (see senderTurn).
 func (s *Store) submitReleased(h *heldSubmission) {
 	progress := s.backend.Submit(h.Submission)
-	h.Fleet.EndOpening(h.opened)
 	if h.extra > 0 {
 		h.Worker.turn = senderTurn{h.window, h.Sender, h.extra}
 		defer s.endTurn(h)
 	}
-	if from, ok := h.From.(Pipeline); ok && progress == Queued {
-		from.OnQueued()
-	}
+	h.resume(progress)
 }
 
 // endTurn returns to the window the reserved room that a released sender has not used.
@@ -278,7 +285,7 @@ func (s *Store) endTurn(h *heldSubmission) {
 // from each sender, and halves each fleet's count of recent events, by which unusually busy
 // fleets are detected. It then resumes the waiting submissions for which there is room.
 func (s *Store) tickAdmission() {
-	tick := s.admission.tick.Add(1)
+	s.admission.tick.Add(1)
 	s.admission.stalled.Store(s.stalledFor() >= stallLimit)
 	s.admission.bottleneck.endSecond(s.admission.stalled.Load())
 	s.admission.byFleet.Range(func(fleet, value any) bool {
@@ -286,8 +293,7 @@ func (s *Store) tickAdmission() {
 		g.mu.Lock()
 		g.senders = nil
 		s.admission.detector.decayLocked(g)
-		g.tickPacesLocked(fleet.(*hub.Fleet), tick)
-		if fleet.(*hub.Fleet).HasLeft() && g.recent == 0 && len(g.paces) == 0 { // the detector no longer counts it
+		if fleet.(*hub.Fleet).HasLeft() && g.recent == 0 { // the detector no longer counts it
 			s.admission.byFleet.Delete(fleet)
 		}
 		g.matchedLocked(s.passedLocked(g))

@@ -55,11 +55,12 @@ func (m *bottleneckMeter) endSecond(stalled bool) {
 	defer m.mu.Unlock()
 	now := time.Now()
 	held := m.holding > m.commits/2 // a single burst does not count
-	isBusy := m.paced.Swap(false) || m.work.Seconds() >= busyFraction*now.Sub(m.since).Seconds()
+	paced := m.paced.Swap(false)
+	isBusy := paced || m.work.Seconds() >= busyFraction*now.Sub(m.since).Seconds()
 	switch {
 	case stalled, held && !isBusy:
 		m.latest = LogBottleneck
-	case held:
+	case held, paced:
 		m.latest = CPUBottleneck
 	default:
 		m.latest = NoBottleneck

@@ -15,5 +15,9 @@ func (s *Store) AgeLog() { s.trimLog(s.hub.Events.Next()) }
 // FirstWorker returns the worker of the first loop.
 func (s *Store) FirstWorker() *Worker { return s.workers[0] }
 
-// TickAdmission ends a second of the admission windows.
-func (s *Store) TickAdmission() { s.tickAdmission() }
+// Paces returns how many fleets have a pace.
+func (s *Store) Paces() int {
+	s.paces.mu.Lock()
+	defer s.paces.mu.Unlock()
+	return len(s.paces.byFleet)
+}

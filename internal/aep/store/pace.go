@@ -1,7 +1,10 @@
 package store
 
 import (
+	"math"
 	"slices"
+	"sort"
+	"sync"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -11,166 +14,144 @@ import (
 )
 
 const (
-	// A paced fleet may publish 1/paceShare of what its subscribers pass.
+	// A paced fleet's credit is 1/paceShare of what its subscribers pass.
 	paceShare = 2
-	// It begins with credit for 1/creditShare of the log's bytes, so that subscribers who wait only
-	// for a moment delay nothing.
-	creditShare = 64
-	// leastCreditBytes is the credit that it has after each second, whatever its subscribers do.
-	leastCreditBytes = 32 << 10
-	// Once in overdueTicks seconds, all that waits may pass, well before a client would give up.
-	overdueTicks = 4
-	// A sender is light while its events of the current second cost at most lightEvents. That
-	// covers an agent that streams a reply.
-	lightEvents = 64
-	// pacedWindow is the window of a fleet that has one only because it is paced. Such a fleet may
-	// be far ahead of the loops, and a small window would stop it until they have caught up.
-	pacedWindow = 32 << 10
+	// A pace begins with credit for 1/savedShare of the log's bytes, and can save that much for its
+	// next period. So subscribers who wait only for a moment delay nothing.
+	savedShare = 64
+	// freeBytes is what each sender may publish in a second without credit. With 32 KiB, a fleet of
+	// some hundred light agents would never be slowed.
+	freeBytes = 4 << 10
+	// periodSeconds bounds each wait, well below the clients' timeouts. With 1, "sluice emit" would
+	// get 4 MiB through in every second, which is too much for some crowds.
+	periodSeconds = 4
 )
 
-// pace slows a fleet down while some of its subscribers have fallen behind, and wait only for one
-// loop (R425). A submission needs some credit, and may then overdraw it. Credit comes in bursts, as
-// the subscribers get their turns, so light senders borrow instead of waiting. The reserves of the
-// fleet's window pay too, but never wait for credit.
+// pace slows a fleet's busiest senders down while its subscribers have fallen behind, and wait only
+// for the relay (R425). It is a gate in front of the admission window.
 //
-// A batch does not overdraw the credit. One request can cost many seconds of it, and a socket would
-// get a single event through between two of them. Instead it owes its bytes, and the next batch
-// waits until spare credit has paid for them.
+// The fleet earns credit as those subscribers read. A submission passes if the credit would be
+// enough had no sender spent more than its own. For example, with a credit of 100:
+//
+//	sender    has spent   all, capped at that
+//	agent         5       5 +  5 +   5 =  15   goes on
+//	gateway      40       5 + 40 +  40 =  85   goes on
+//	import      900       5 + 40 + 900 = 945   waits
+//
+// So nobody waits while the fleet is within its credit, and beyond it the senders get equal parts.
+// What one overdraws delays only itself.
+//
+// The spending is forgotten at the end of each period, and all that waits then passes. It counts
+// for the new period, or a sender of large requests would get two through in each. For the same
+// reason, a submission's own bytes must be covered too, unless its sender has spent next to nothing.
 type pace struct {
-	loop     *Worker
-	credit   int64 // in bytes of the log
-	borrowed int64 // by light senders; new credit repays it first
-	owed     int64 // by batches
-	most     int64 // bounds borrowed, and the credit that is saved up
-	isFresh  bool  // the loop has reported since the last tick
+	credits  map[*Worker]int64 // from each loop that asks for the pace, in bytes of the log
+	spending spending
+	seconds  int64             // of this period that have passed
+	waiting  []pacedSubmission // by spentBytes, so a sender's are in order
 }
 
-// paces has a fleet's pace for each loop that has one. Guarded by the mutex of its window.
-type paces []pace
-
-func (ps paces) haveCredit() bool {
-	return !slices.ContainsFunc(ps, func(p pace) bool { return p.credit <= 0 })
+// pacedSubmission waits for a pace.
+type pacedSubmission struct {
+	*heldSubmission
+	spentBytes int64 // by its sender, including it
 }
 
-func (ps paces) areSettled() bool {
-	return !slices.ContainsFunc(ps, func(p pace) bool { return p.credit <= 0 || p.owed > 0 })
-}
-
-// allow reports whether a submission may pass without a loan.
-func (ps paces) allow(sub *Submission) bool {
-	if sub.isBatch() {
-		return ps.areSettled()
+// allows reports whether a sender may spend so many bytes in this period. The loop whose
+// subscribers are slowest decides.
+func (p *pace) allows(spentBytes int64) bool {
+	credit := int64(math.MaxInt64)
+	for _, bytes := range p.credits {
+		credit = min(credit, bytes)
 	}
-	return ps.haveCredit()
+	return p.isFree(spentBytes) || p.spending.cappedAt(spentBytes) <= credit
 }
 
-func (sub *Submission) isBatch() bool { return sub.cost > lightEvents }
+func (p *pace) isFree(spentBytes int64) bool { return spentBytes < (p.seconds+1)*freeBytes }
 
-func (ps paces) pay(sub *Submission) {
-	if len(ps) == 0 {
+// endSecond returns the submissions whose wait it ends.
+func (p *pace) endSecond(mostSavedBytes int64) (released []pacedSubmission) {
+	p.seconds++
+	if p.seconds < periodSeconds {
+		return nil
+	}
+	for loop, credit := range p.credits {
+		p.credits[loop] = min(max(credit-p.spending.totalBytes, 0), mostSavedBytes)
+	}
+	released = p.waiting
+	*p = pace{credits: p.credits}
+	for _, sub := range released {
+		p.spending.add(&sub.Submission)
+	}
+	return released
+}
+
+// paces has the pace of each fleet that has one. Any goroutine.
+type paces struct {
+	mu sync.Mutex // taken before the locks of a fleet's buffers, and of a loop's mail
+	// Guarded by mu, as are the paces themselves.
+	byFleet map[*hub.Fleet]*pace
+}
+
+// holdForPace reports whether the submission has to wait. If so, it is submitted later. Loop only.
+func (s *Store) holdForPace(sub Submission) bool {
+	s.paces.mu.Lock()
+	defer s.paces.mu.Unlock()
+	p := s.paces.byFleet[sub.Fleet]
+	if p == nil {
+		return false
+	}
+	before, spent := p.spending.add(&sub)
+	if sub.passesPace() || p.isFree(before) || p.allows(spent) {
+		return false
+	}
+	sub.Fleet.NoteHeld(hub.HeldForSubscribers)
+	at := sort.Search(len(p.waiting), func(i int) bool { return p.waiting[i].spentBytes > spent })
+	p.waiting = slices.Insert(p.waiting, at, pacedSubmission{s.newHeld(sub), spent})
+	return true
+}
+
+// passesPace reports whether a submission never waits for a pace. A question does not take a whole
+// batch along, because nearly every large batch has one.
+func (sub *Submission) passesPace() bool {
+	return sub.Unpaced || (len(sub.Events) <= minReserve && sub.isAwaited())
+}
+
+// releaseAllowedLocked resumes the submissions that a fleet's pace now allows.
+func (s *Store) releaseAllowedLocked(f *hub.Fleet, p *pace) {
+	if len(p.waiting) == 0 {
 		return
 	}
-	bytes := sub.logBytes()
-	for i := range ps {
-		if sub.isBatch() {
-			ps[i].owed += bytes
-			ps[i].payOwed()
-		} else {
-			ps[i].credit -= bytes
-		}
+	f.NoteStillHeld(hub.HeldForSubscribers)
+	s.admission.bottleneck.paced.Store(true)
+	n := len(p.waiting)
+	if !s.IsShut() {
+		n = sort.Search(n, func(i int) bool { return !p.allows(p.waiting[i].spentBytes) })
+	}
+	s.releasePaced(p.waiting[:n])
+	p.waiting = slices.Delete(p.waiting, 0, n)
+}
+
+// releasePaced passes submissions on to their admission window.
+func (s *Store) releasePaced(list []pacedSubmission) {
+	for _, sub := range list {
+		sub.Worker.OnLoop(func() { sub.resume(s.admit(sub.Submission)) })
 	}
 }
 
-// payOwed leaves half of the usual credit to the sockets.
-func (p *pace) payOwed() {
-	paid := min(p.owed, max(p.credit-p.most/2, 0))
-	p.owed -= paid
-	p.credit -= paid
-}
-
-// lend reports whether the fleet is paced, and a light submission may pass.
-func (ps paces) lend() bool {
-	return len(ps) > 0 && !slices.ContainsFunc(ps, func(p pace) bool { return p.borrowed >= p.most })
-}
-
-func (ps paces) borrow(sub *Submission) {
-	bytes := sub.logBytes()
-	for i := range ps {
-		ps[i].borrowed += bytes
+// tickPaces runs once a second.
+func (s *Store) tickPaces() {
+	s.paces.mu.Lock()
+	defer s.paces.mu.Unlock()
+	for f, p := range s.paces.byFleet {
+		s.releasePaced(p.endSecond(s.mostSavedBytes()))
+		s.releaseAllowedLocked(f, p)
 	}
 }
 
-// isLight reports whether a submission may borrow. A request is judged by itself, because many
-// programs can share its grant.
-func (sub *Submission) isLight(from *sender) bool {
-	return from.events <= lightEvents || (!sub.Pipelined && sub.cost <= quietEvents)
-}
-
-// mayOvertakeLocked reports whether nobody waits, or only batches that the paces hold back. A socket
-// that queued behind those would get just one event through in each turn of its loop.
-func (g *admissionWindow) mayOvertakeLocked() bool {
-	return g.waiting.Len() == 0 || (g.waiting.Len() == g.batchesWaiting && !g.paces.areSettled())
-}
-
-// paceReleasesLocked reports whether the paces let the first waiting submission pass. Once light
-// ones have had to queue, the whole queue moves as their loans are repaid. A batch that is first
-// holds the sockets behind it, or they would take all the credit that it waits for.
-func (g *admissionWindow) paceReleasesLocked() bool {
-	return g.paces.allow(&g.waiting.Peek().Submission) || g.overdue > 0 || (g.lightWaiting > 0 && g.paces.lend())
-}
-
-// payReleasedLocked charges the paces for a submission that has left the queue.
-func (g *admissionWindow) payReleasedLocked(h *heldSubmission) {
-	// A heavy one that passes for a light one's sake borrows too, or any number of them would pass.
-	isAllowed := g.paces.allow(&h.Submission)
-	isOnLoan := g.overdue == 0 && !isAllowed
-	if !isAllowed {
-		g.overdue--
-	}
-	g.overdue = max(min(g.overdue, g.waiting.Len()), 0)
-	if h.wasLight {
-		g.lightWaiting--
-	}
-	if h.isBatch() {
-		g.batchesWaiting--
-	}
-	if (h.wasLight || isOnLoan) && g.paces.lend() {
-		g.paces.borrow(&h.Submission)
-	} else {
-		g.paces.pay(&h.Submission)
-	}
-}
-
-func (p *pace) earn(bytes int64) {
-	repaid := min(p.borrowed, bytes)
-	p.borrowed -= repaid
-	// One large step counts in full, because the next may be a long time away.
-	p.credit = max(p.credit, min(p.credit, p.most)+bytes-repaid)
-	p.payOwed()
-	p.isFresh = true
-}
-
-// logBytes returns about what the events will count in the log.
-func (sub *Submission) logBytes() (bytes int64) {
-	for _, ev := range sub.Events {
-		bytes += int64(ev.SizeBytes()) + entry.OverheadBytes
-	}
-	return bytes
-}
-
-// tickPacesLocked runs once a second. It forgets the loops that have not reported, and forgives
-// what was overdrawn, but not what is owed. Whatever a loop does, the fleet is never stopped.
-func (g *admissionWindow) tickPacesLocked(f *hub.Fleet, tick int64) {
-	if tick%overdueTicks == 0 {
-		g.overdue = g.waiting.Len()
-	}
-	g.paces = slices.DeleteFunc(g.paces, func(p pace) bool { return !p.isFresh })
-	for i := range g.paces {
-		p := &g.paces[i]
-		p.isFresh = false
-		p.credit = max(p.credit, leastCreditBytes)
-	}
-	f.Paced.Store(len(g.paces) > 0)
+func (s *Store) mostSavedBytes() int64 {
+	_, capacity := s.hub.Events.Capacity()
+	return capacity / savedShare
 }
 
 // Publishers returns who waits for a subscriber on w's loop that has fallen behind, or nil. Nobody
@@ -193,41 +174,40 @@ type fleetPublishers struct {
 	fleet *hub.Fleet
 }
 
-func (p fleetPublishers) Published(e *stream.Entry) bool {
+func (fp fleetPublishers) Published(e *stream.Entry) bool {
 	ev, key := entry.Unwrap(e.Event)
-	return ev != nil && key == p.fleet.Key
+	return ev != nil && key == fp.fleet.Key
 }
 
-func (p fleetPublishers) Pace(passedBytes int64) {
-	p.update(func(ps paces) paces {
-		i := slices.IndexFunc(ps, p.owns)
-		if i < 0 {
-			_, capacity := p.s.hub.Events.Capacity()
-			i = len(ps)
-			ps = append(ps, pace{loop: p.loop, credit: capacity / creditShare, most: capacity / creditShare})
-		}
-		ps[i].earn(passedBytes / paceShare)
-		return ps
-	})
+func (fp fleetPublishers) Pace(passedBytes int64) {
+	s := fp.s
+	s.paces.mu.Lock()
+	defer s.paces.mu.Unlock()
+	p := s.paces.byFleet[fp.fleet]
+	if p == nil {
+		p = &pace{credits: map[*Worker]int64{}}
+		s.paces.byFleet[fp.fleet] = p
+		fp.fleet.Paced.Store(true)
+	}
+	if _, hasAsked := p.credits[fp.loop]; !hasAsked {
+		p.credits[fp.loop] = p.spending.totalBytes + s.mostSavedBytes()
+	}
+	p.credits[fp.loop] += passedBytes / paceShare
+	s.releaseAllowedLocked(fp.fleet, p)
 }
 
-func (p fleetPublishers) EndPace() {
-	p.update(func(ps paces) paces { return slices.DeleteFunc(ps, p.owns) })
-}
-
-func (p fleetPublishers) owns(other pace) bool { return other.loop == p.loop }
-
-// update changes the fleet's paces, and resumes the submissions that may now pass.
-func (p fleetPublishers) update(change func(paces) paces) {
-	g := p.s.admission.windowOf(p.fleet)
-	g.mu.Lock()
-	waits := g.waiting.Len() > 0 && !g.paces.areSettled()
-	g.paces = change(g.paces)
-	p.fleet.Paced.Store(len(g.paces) > 0)
-	g.mu.Unlock()
-	if waits {
-		p.fleet.NoteStillHeld(hub.HeldForSubscribers)
-		p.s.admission.bottleneck.paced.Store(true)
-		p.s.releaseHeld()
+func (fp fleetPublishers) EndPace() {
+	s := fp.s
+	s.paces.mu.Lock()
+	defer s.paces.mu.Unlock()
+	p := s.paces.byFleet[fp.fleet]
+	if p == nil {
+		return
+	}
+	delete(p.credits, fp.loop)
+	s.releaseAllowedLocked(fp.fleet, p) // without a loop, it allows everything
+	if len(p.credits) == 0 {
+		delete(s.paces.byFleet, fp.fleet)
+		fp.fleet.Paced.Store(false)
 	}
 }

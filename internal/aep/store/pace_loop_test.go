@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // These tests cover R425 for the whole relay. They say what users get, and not how.
@@ -22,7 +24,7 @@ const (
 
 // inWorlds runs a test on relays with one loop or two, and with a history or without.
 func inWorlds(t *testing.T, name string, test func(w *world)) {
-	for _, seed := range []uint64{0} {
+	for _, seed := range slow.Size([]uint64{0, 3}, []uint64{0, 1, 2, 3, 4, 5, 6, 7}) {
 		inWorld(t, name, worldConfig{seed: seed, loops: 2 - int(seed/2%2), hasHistory: seed%2 == 1}, test)
 	}
 }
@@ -187,8 +189,32 @@ func TestAPaceLetsTheseThrough(t *testing.T) {
 			w.wantPrompt(prompt)
 		})
 	}
+	for name, l := range map[string]load{
+		"a light agent":                {token: "a3", rate: 6e3, eventBytes: 300},
+		"the small requests of a hook": {token: "a1", rate: 3e3, eventBytes: 1000, perRequest: 1},
+	} {
+		inWorlds(t, name+" beside busy senders", func(w *world) {
+			w.fallBehind(18)
+			w.run(brief)
+			w.publish(24, load{token: "a2", rate: 240e3})
+			w.publish(1, load{token: "a1", rate: floodRate, perRequest: 1048})
+			light := w.publish(1, l)
+			w.run(observed)
+			w.wantPrompt(light)
+		})
+	}
+	inWorlds(t, "a gateway beside light agents and an import", func(w *world) {
+		w.fallBehind(18)
+		w.run(brief)
+		w.publish(40, load{token: "a1", rate: 6e3, eventBytes: 300})
+		w.publish(1, load{token: "a3", rate: floodRate, perRequest: 1048})
+		gateway := w.publish(1, load{token: "a2", rate: 200e3})
+		w.run(observed)
+		w.wantPrompt(gateway)
+	})
 	inWorlds(t, "a gateway and a shared token below the half", func(w *world) {
-		w.fallBehind(16)
+		w.fallBehind(18)
+		w.run(brief)
 		w.publish(40, load{token: "a1", rate: 6e3, eventBytes: 300})
 		w.publish(1, load{token: "a2", rate: 400e3})
 		w.publish(20, load{token: "a3", rate: 8e3, perRequest: 1})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -42,8 +43,8 @@ func TestAPacedFleetPublishesHalfOfWhatItsSubscribersPass(t *testing.T) {
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
 		wantLogged := func(want int64) {
 			t.Helper()
-			if got := r.Hub.Events.TotalBytes(); got < want || got > want+2*pacedEventBytes {
-				t.Errorf("%d bytes are in the log, want %d and the rest of an event", got, want)
+			if got := r.Hub.Events.TotalBytes(); got > want || got < want-2*pacedEventBytes {
+				t.Errorf("%d bytes are in the log, want nearly %d", got, want)
 			}
 		}
 		blue, flood := pacedFlood(r)
@@ -76,29 +77,87 @@ func TestAPaceDelaysOnlyTheBusySendersOfItsFleet(t *testing.T) {
 		}
 		question := aeptest.Typed(0, "attention.requested", "")
 		passes("a light sender", "blue", burst("light", 50)...)
-		passes("a busy sender's question", "blue", append(burst("busy", 64), aeptest.OfSession("asks", question))...)
+		passes("a busy sender's question", "blue", aeptest.OfSession("busy", aeptest.Notice(0, 2<<20)), aeptest.OfSession("asks", question))
 		passes("another fleet", "red", burst("other", 200)...)
 	})
 }
 
 // Covers R425.
-func TestAPaceNeverStopsAFleet(t *testing.T) {
+func TestWithoutCreditASenderGetsALittleInEachSecond(t *testing.T) {
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
-		blue, flood := pacedFlood(r)
-		second := func() {
-			r.Store.TickAdmission()
-			r.Elapse(moment)
+		socket := r.JoinAs("blue")
+		blue := r.Store.Publishers(r.Store.FirstWorker(), &auth.Grant{}, r.Hub.Find("blue"))
+		blue.Pace(0)
+		r.StartPost("blue", notices(12)...).WantSoon(" 202 ") // more than the credit
+		for range 4 {
+			r.Store.Tick()
 		}
-		for range 3 {
-			before := r.Hub.Events.Next()
-			blue.Pace(0)
-			second()
-			if n := r.Hub.Events.Next() - before; n < 1 || n > 3 {
-				t.Errorf("%d events passed in a second without credit", n)
+		for seq := range 100 {
+			socket.Say(aeptest.Notice(100+seq, 600))
+		}
+		for second := range 4 {
+			r.Elapse(moment)
+			if n := int(r.Hub.Events.Next()) - 13; n < 4*(second+1) || n > 5*(second+1) {
+				t.Errorf("%d events of 1 KiB have passed in %d s", n, second+1)
+			}
+			r.Store.Tick()
+		}
+		blue.EndPace()
+		r.Settle()
+	})
+}
+
+// Covers R425.
+func TestTheSlowestLoopSetsThePace(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		slowLoop, flood := pacedFlood(r)
+		quickLoop := r.Store.Publishers(new(store.Worker), &auth.Grant{}, r.Hub.Find("blue"))
+		passes := func(what string, wantBytes int64, step func()) {
+			t.Helper()
+			before := r.Hub.Events.TotalBytes()
+			step()
+			r.Elapse(moment)
+			if got := r.Hub.Events.TotalBytes() - before; got < wantBytes-pacedEventBytes || got > wantBytes+2*pacedEventBytes {
+				t.Errorf("%s: %d bytes have passed, want %d", what, got, wantBytes)
 			}
 		}
-		second() // without a report
+		passes("credit from the quick loop", 0, func() { quickLoop.Pace(4 << 20) })
+		passes("the end of the slow loop's pace", firstCreditBytes+2<<20, slowLoop.EndPace)
+		quickLoop.EndPace()
+		r.Elapse(moment)
 		aeptest.WantInOrder(t, flood.Answers(), "pong")
+	})
+}
+
+// Covers R425.
+func TestOnlySomeCreditIsSavedForTheNextPeriod(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		flood := r.JoinAs("blue")
+		blue := r.Store.Publishers(r.Store.FirstWorker(), &auth.Grant{}, r.Hub.Find("blue"))
+		blue.Pace(100 << 20)
+		for range 4 {
+			r.Store.Tick()
+		}
+		flood.Say(notices(30)...)
+		r.Elapse(moment)
+		if got := r.Hub.Events.TotalBytes(); got > firstCreditBytes || got < firstCreditBytes-2*pacedEventBytes {
+			t.Errorf("%d bytes have passed", got)
+		}
+		blue.EndPace()
+		r.Settle()
+	})
+}
+
+// Covers R1806.
+func TestAPaceCountsAsALimitOfTheCPU(t *testing.T) {
+	aeptest.WithHistory(t, func(t *testing.T, r *aeptest.Rig, _ *historytest.Memory) {
+		blue, _ := pacedFlood(r)
+		r.Store.Tick()
+		if got := r.Store.IngestState().Bottleneck; got != store.CPUBottleneck {
+			t.Errorf("the bottleneck is %v", got)
+		}
+		blue.EndPace()
+		r.Settle()
 	})
 }
 
@@ -172,27 +231,22 @@ type storedCount int
 func (n *storedCount) OnStored(*aep.Event, error) { *n++ }
 
 // Covers R425.
-func TestRequestsOfAPacedFleetWaitBriefly(t *testing.T) {
+func TestOneLargeRequestPassesInEachPeriod(t *testing.T) {
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
-		blue, _ := pacedFlood(r)
-		var batches []*aeptest.Wire
-		for i := range 10 {
-			batches = append(batches, r.StartPost("blue", burst(fmt.Sprint("p", i), 100)...))
-		}
-		batches[0].WantSilence()
-		r.StartPost("blue", burst("hook", 1)...).WantSoon(" 202 ")
-		for range 8 {
-			blue.Pace(0)
-			r.Store.TickAdmission()
-			r.Elapse(moment)
-		}
-		for _, w := range batches {
-			w.WantSoon(" 202 ")
-		}
-		last := r.StartPost("blue", burst("last", 100)...)
-		r.Store.Shut()
+		r.JoinAs("blue")
+		blue := r.Store.Publishers(r.Store.FirstWorker(), &auth.Grant{}, r.Hub.Find("blue"))
 		blue.Pace(0)
-		last.WantSoon("HTTP/1.1 ")
+		r.StartPost("blue", notices(20)...).WantSoon(" 202 ")
+		for period := range 2 {
+			blue.Pace(2 * 25 * pacedEventBytes) // enough for one, but not for two
+			next := r.StartPost("blue", aeptest.OfSession(fmt.Sprint("p", period), aeptest.Notice(0, 20*pacedEventBytes)))
+			for range 4 {
+				next.WantSilence()
+				r.Store.Tick()
+			}
+			next.WantSoon(" 202 ")
+		}
+		blue.EndPace()
 	})
 }
 
@@ -223,35 +277,6 @@ func TestManyLightSendersOfAPacedFleetTakeTurns(t *testing.T) {
 }
 
 // Covers R425.
-func TestBatchesDoNotEscapeAPaceAheadOfSmallRequests(t *testing.T) {
-	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
-		r.JoinAs("blue")
-		fleet, w := r.Hub.Find("blue"), r.Store.FirstWorker()
-		blue := r.Store.Publishers(w, &auth.Grant{}, fleet)
-		seq := 0
-		post := func(count, size int) {
-			for range count {
-				seq++
-				sub := store.Submission{Worker: w, Fleet: fleet, From: new(storedCount), Sender: "one grant"}
-				r.Store.SubmitOne(sub, aeptest.Parsed(t, aeptest.Notice(seq, size)))
-				r.Elapse(time.Millisecond)
-			}
-		}
-		blue.Pace(0)
-		post(40, pacedEventBytes)
-		post(120, 10<<10) // more than may be borrowed
-		before := r.Hub.Events.TotalBytes()
-		blue.Pace(2 * pacedEventBytes)
-		r.Elapse(moment)
-		if got := r.Hub.Events.TotalBytes() - before; got == 0 || got > 3*pacedEventBytes {
-			t.Errorf("%d bytes were published for a credit of %d", got, pacedEventBytes)
-		}
-		blue.EndPace()
-		r.Settle()
-	})
-}
-
-// Covers R425.
 func TestNobodyWaitsForAnObserverOfAllFleets(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<30)
 	r.Publish("a0")
@@ -273,42 +298,4 @@ func TestAPacedFleetEarnsOnlyFromItsOwnEvents(t *testing.T) {
 			t.Errorf("an event of %s counts for blue: %v", name, got)
 		}
 	}
-}
-
-// Covers R425.
-func TestLargeBatchesRepayAPaceAndLeaveCreditToSockets(t *testing.T) {
-	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
-		socket := r.JoinAs("blue")
-		blue := r.Store.Publishers(r.Store.FirstWorker(), &auth.Grant{}, r.Hub.Find("blue"))
-		blue.Pace(0)
-		r.StartPost("blue", notices(40)...).WantSoon(" 202 ")
-		next := r.StartPost("blue", burst("next", 100)...)
-		for range 2 {
-			blue.Pace(0)
-			r.Store.TickAdmission()
-			r.Elapse(moment)
-		}
-		next.WantSilence()
-
-		waits := func() (n int64) {
-			for _, hold := range r.Hub.Holds() {
-				if hold.For == hub.HeldForSubscribers {
-					n += hold.Times
-				}
-			}
-			return n
-		}
-		before := waits()
-		socket.Say(append(burst("agent", 300), `{"type":"ping"}`)...)
-		r.Elapse(50 * moment)
-		if got := socket.Answers(); !strings.Contains(got, "pong") {
-			t.Errorf("beside the batches, a socket got %q", got)
-		}
-		if n := waits() - before; n > 0 {
-			t.Errorf("%d events of the socket waited for subscribers", n)
-		}
-		blue.Pace(2 * 40 * pacedEventBytes)
-		next.WantSoon(" 202 ")
-		blue.EndPace()
-	})
 }

@@ -174,6 +174,9 @@ func (w *world) finish() {
 			w.t.Errorf("%s is still paced", f.Name)
 		}
 	}
+	if n := w.Store.Paces(); n != 0 {
+		w.t.Errorf("%d paces are left", n)
+	}
 	if n := w.budget.UsedBytes(); n != 0 {
 		w.t.Errorf("%d bytes of input are still held", n)
 	}

@@ -62,13 +62,7 @@ type admissionWindow struct {
 	waiting   share.Queue[*heldSubmission]
 	recent    int64           // its events, halved each second
 	noisy     bool            // see noiseDetector
-	senders   map[any]*sender // of this second, while the window was busy or paced
-
-	// Guarded by mu; see pace.go.
-	paces          paces
-	lightWaiting   int // how many of waiting were light
-	batchesWaiting int // how many of waiting are batches
-	overdue        int // how many of waiting need no credit
+	senders   map[any]*sender // of this second, while the window was busy
 }
 
 // storedEvents records how much of a fleet's admission window is taken by some events that are
@@ -91,12 +85,11 @@ type sender struct {
 	events int
 }
 
-// heldSubmission waits for room in a window.
+// heldSubmission waits for a pace, or for room in a window.
 type heldSubmission struct {
 	Submission
-	opened   []string // see hub.Fleet.BeginSessions
-	extra    int      // room reserved for the sender's next events when it is released
-	wasLight bool
+	opened []string // see hub.Fleet.BeginSessions
+	extra  int      // room reserved for the sender's next events when it is released
 }
 
 // senderTurn is room in an admission window that is reserved for a sender whose wait has just
@@ -136,7 +129,7 @@ func (g *admissionWindow) hasRoomLocked() bool { return g.load[inWindow] < g.siz
 
 // admitLocked adds a submission to the load if it need not wait.
 func (g *admissionWindow) admitLocked(sub *Submission) bool {
-	if !g.busyLocked() && g.waiting.Len() == 0 && len(g.paces) == 0 {
+	if !g.busyLocked() && g.waiting.Len() == 0 {
 		g.load[inWindow] += sub.cost
 		return true
 	}
@@ -144,20 +137,11 @@ func (g *admissionWindow) admitLocked(sub *Submission) bool {
 	from.events += sub.cost
 	fits := func(r room) bool { return g.load[r]+sub.cost <= max(g.size/minReserve, minReserve) }
 	switch {
-	case g.hasRoomLocked() && g.mayOvertakeLocked() && g.paces.allow(sub):
-		g.paces.pay(sub)
-		sub.room = inWindow
-	case sub.Unpaced && len(g.paces) > 0: // in the queue, it would wait for the pace
-		g.paces.pay(sub)
-		sub.room = inWindow
-	case g.hasRoomLocked() && sub.isLight(from) && g.lightWaiting == 0 && g.paces.lend():
-		g.paces.borrow(sub)
+	case g.hasRoomLocked() && g.waiting.Len() == 0:
 		sub.room = inWindow
 	case fits(awaitedReserve) && sub.isAwaited():
-		g.paces.pay(sub)
 		sub.room = awaitedReserve
 	case fits(quietReserve) && from.events <= quietEvents:
-		g.paces.pay(sub)
 		sub.room = quietReserve
 	default:
 		return false
@@ -180,15 +164,7 @@ func (g *admissionWindow) senderLocked(key any) *sender {
 // holdLocked queues a submission that admitLocked has not taken. The sender that has sent
 // most goes last.
 func (g *admissionWindow) holdLocked(h *heldSubmission) {
-	from := g.senderLocked(h.Sender)
-	g.waiting.Push(&from.Flow, int64(h.cost), h)
-	h.wasLight = h.isLight(from)
-	if h.wasLight {
-		g.lightWaiting++
-	}
-	if h.isBatch() {
-		g.batchesWaiting++
-	}
+	g.waiting.Push(&g.senderLocked(h.Sender).Flow, int64(h.cost), h)
 }
 
 // storedLocked notes that admitted events are before a position of the log, or have failed.
@@ -214,12 +190,9 @@ func (g *admissionWindow) matchedLocked(reached stream.Pos) {
 
 // releaseLocked admits the submissions that now have room, or all of them.
 func (g *admissionWindow) releaseLocked(all bool) (released []*heldSubmission) {
-	for g.waiting.Len() > 0 && (all || (g.hasRoomLocked() && g.paceReleasesLocked())) {
+	for g.waiting.Len() > 0 && (all || g.hasRoomLocked()) {
 		h := g.waiting.Pop()
-		g.payReleasedLocked(h)
-		if len(g.paces) == 0 { // a turn's events would not be paid for
-			h.extra = max(g.size/windowTurns-h.cost, 0)
-		}
+		h.extra = max(g.size/windowTurns-h.cost, 0)
 		g.load[inWindow] += h.cost + h.extra
 		released = append(released, h)
 	}
