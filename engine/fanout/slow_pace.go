@@ -84,6 +84,9 @@ type sample struct {
 	members []probed
 	written int64 // recently, to all of those publishers' members that are behind
 	paces   bool  // EndPace is due
+	// isCrowd lasts until the pace ends. If the last few of a crowd were not waited for, the
+	// publishers would flood again, and the log would overtake them.
+	isCrowd bool
 }
 
 // probed is what the last probe saw of a member.
@@ -210,7 +213,7 @@ func (p *pacer) probe(s *sample, from Publishers, isCostly bool) {
 		m.sampled = m.score > minScore
 	}
 	s.members = slices.DeleteFunc(s.members, func(m probed) bool { return !m.sampled })
-	isCrowd := unserved.members+atRisk.members >= crowdMembers
+	isCrowd := s.isCrowd || unserved.members+atRisk.members >= crowdMembers
 	if atRisk.members > 0 { // they alone set the pace
 		unserved = atRisk
 	}
@@ -223,6 +226,7 @@ func (p *pacer) probe(s *sample, from Publishers, isCostly bool) {
 		from.EndPace()
 	}
 	s.paces = waitsNow
+	s.isCrowd = waitsNow && isCrowd
 }
 
 // weigh returns the size of the publishers' entries in [begin, end). An entry that has left the log

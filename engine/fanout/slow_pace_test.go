@@ -238,6 +238,27 @@ func TestOnlyACrowdIsWaitedForBesideAMuchLargerOne(t *testing.T) {
 }
 
 // Covers FANOUT-11.
+func TestTheLastOfACrowdAreWaitedFor(t *testing.T) {
+	f := newFallen(t, 10, queuesAll)
+	large := &fallen{Engine: f.Engine, t: t}
+	large.join(100, fanout.Plan{})
+	f.publish(2000, 0, "s")
+	f.read(f.Conns, 3, 0, 5)
+	for _, c := range f.Conns[:9] {
+		c.Socket.Room(simloop.Unlimited)
+	}
+	f.read(f.Conns[9:], 5, 0, 5)
+	if !f.isPaced {
+		t.Error("the last one is left behind")
+	}
+	f.read(f.Conns[10:], 1, 5, 0) // it reads slowly
+	f.read(f.Conns[9:], 5, 0, 5)
+	if f.isPaced {
+		t.Error("it counts as a crowd for good")
+	}
+}
+
+// Covers FANOUT-11.
 func TestOneMemberIsWaitedForOnlyOnceACrowdOfReplaysHasEnded(t *testing.T) {
 	f := newFallen(t, 1, queuesAll)
 	f.publish(900, 0, "s")
