@@ -35,6 +35,7 @@
 //
 // The path of a submission is:
 //
+//	if the fleet is paced, wait until the sender has credit (pace.go)
 //	wait until the fleet's admission window has room (admission.go)
 //	without a history:
 //		ingest each event on the submitter's loop, normally at once (memory.go)
@@ -56,7 +57,10 @@
 // on its events that are admitted but not yet matched against the subscriptions by every loop.
 // It keeps the backlog in the publishers' sockets, where it delays nobody else. window.go has
 // the rules, sizing.go explains the size, and noisy.go finds fleets that publish far more than
-// the others. pace.go slows a fleet down while the loops help its subscribers to catch up.
+// the others.
+//
+// A second gate comes before the window. While the loops help a fleet's subscribers to catch up,
+// its pace makes the busiest senders wait (pace.go).
 //
 // # Group commit
 //
