@@ -247,7 +247,7 @@ func TestTheLastOfACrowdAreWaitedFor(t *testing.T) {
 	for _, c := range f.Conns[:9] {
 		c.Socket.Room(simloop.Unlimited)
 	}
-	f.read(f.Conns[9:], 5, 0, 5)
+	f.read(f.Conns[9:], 15, 0, 5)
 	if !f.isPaced {
 		t.Error("the last one is left behind")
 	}
@@ -270,6 +270,17 @@ func TestOneMemberIsWaitedForOnlyOnceACrowdOfReplaysHasEnded(t *testing.T) {
 	f.read(f.Conns[:1], 10, 0, 8)
 	if !f.isPaced {
 		t.Error("the replays still count")
+	}
+}
+
+func TestReplaysFromBeforeAnySampleDoNotCount(t *testing.T) {
+	f := newFallen(t, 1, queuesAll)
+	f.publish(900, 0, "s")
+	f.join(40, fromBuffers)
+	f.read(f.Conns[1:], 20, 0, 0)
+	f.read(f.Conns[:1], 2, 0, 5)
+	if !f.isPaced {
+		t.Error("the member is not waited for")
 	}
 }
 

@@ -176,6 +176,17 @@ func TestAPaceLetsTheseThrough(t *testing.T) {
 		}
 		w.wantPrompt(other)
 	})
+	inWorld(t, "a kernel like gVisor's", worldConfig{loops: 1}, func(w *world) {
+		for _, s := range w.addCrowd("a", 16) {
+			s.HidesUnacked = true
+		}
+		w.pause(w.crowd, 10<<20, "a")
+		w.publish(1, load{token: "a1", rate: steadyRate})
+		w.run(2 * time.Second)
+		if n := w.timesHeld("a"); n > 0 {
+			w.t.Errorf("the fleet was held %d times", n)
+		}
+	})
 	for name, l := range map[string]load{
 		"a question": {token: "a1", rate: 80e3, eventBytes: 40_000, perRequest: 1, eventType: "attention.requested"},
 		"an export":  {token: "a1", rate: 400e3, perRequest: 100, isExport: true},

@@ -299,3 +299,56 @@ func TestAPacedFleetEarnsOnlyFromItsOwnEvents(t *testing.T) {
 		}
 	}
 }
+
+// Covers R425.
+func TestWhoHasSpentLeastGoesOnFirst(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		r.JoinAs("blue")
+		blue := r.Store.Publishers(r.Store.FirstWorker(), &auth.Grant{}, r.Hub.Find("blue"))
+		blue.Pace(0)
+		send := func(session string, size int) *aeptest.Wire {
+			w := r.JoinAs("blue")
+			for seq := range 2 {
+				w.Say(aeptest.OfSession(session, aeptest.Notice(seq, size)))
+			}
+			w.Say(aeptest.PingText)
+			return w
+		}
+		large, small := send("large", 2<<20), send("small", 300<<10)
+		small.WantSilence()
+		blue.Pace(1 << 20)
+		small.WantSoon("pong")
+		large.WantSilence()
+		blue.EndPace()
+		large.WantSoon("pong")
+	})
+}
+
+// Covers R425.
+func TestATokensQuestionsDoNotDelayItsOtherRequests(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		r.JoinAs("blue")
+		blue := r.Store.Publishers(r.Store.FirstWorker(), &auth.Grant{}, r.Hub.Find("blue"))
+		blue.Pace(0)
+		question := aeptest.Typed(0, "attention.requested", `,"data":{"prompt":"`+strings.Repeat("x", 2<<20)+`"}`)
+		r.StartPost("blue", aeptest.OfSession("asks", question)).WantSoon(" 202 ")
+		r.StartPost("blue", notices(1)...).WantSoon(" 202 ")
+		blue.EndPace()
+	})
+}
+
+// doctor goes by the duration. Covers R1800.
+func TestOneLongWaitCountsAsALongHold(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		blue, _ := pacedFlood(r)
+		for range 100 {
+			blue.Pace(0)
+			r.Elapse(moment)
+		}
+		if holds := r.Hub.Holds(); holds[len(holds)-1].Duration < 100*moment {
+			t.Errorf("the holds are %v", holds)
+		}
+		blue.EndPace()
+		r.Settle()
+	})
+}
