@@ -17,7 +17,8 @@ const (
 	// A paced fleet's credit is 1/paceShare of what its subscribers pass.
 	paceShare = 2
 	// A pace begins with credit for 1/savedShare of the log's bytes, and can save that much for its
-	// next period. So subscribers who wait only for a moment delay nothing.
+	// next period. So subscribers who wait only for a moment delay nothing. Each period also
+	// advances about that much to senders that have spent next to nothing.
 	savedShare = 64
 	// freeBytes is what each sender may publish in a second without credit. With 32 KiB, a fleet of
 	// some hundred light agents would never be slowed.
@@ -43,12 +44,15 @@ const (
 //
 // The spending is forgotten at the end of each period, and all that waits then passes. It counts
 // for the new period, or a sender of large requests would get two through in each. For the same
-// reason, a submission's own bytes must be covered too, unless its sender has spent next to nothing.
+// reason, the credit must cover a submission's own bytes too.
 type pace struct {
 	credits  map[*Worker]int64 // from each loop that asks for the pace, in bytes of the log
 	spending spending
-	seconds  int64             // of this period that have passed
-	waiting  []pacedSubmission // by spentBytes, so a sender's are in order
+	// advancedBytes have passed in this period without credit, as their senders' first submissions.
+	// Without a bound, programs that open a socket for each event would never wait.
+	advancedBytes int64
+	seconds       int64             // of this period that have passed
+	waiting       []pacedSubmission // by spentBytes, so a sender's are in order
 }
 
 // pacedSubmission waits for a pace.
@@ -102,7 +106,11 @@ func (s *Store) holdForPace(sub Submission) bool {
 		return false
 	}
 	before, spent := p.spending.add(&sub)
-	if sub.passesPace() || p.isFree(before) || p.allows(spent) {
+	if sub.passesPace() || p.allows(spent) {
+		return false
+	}
+	if p.isFree(before) && p.advancedBytes < s.mostSavedBytes() {
+		p.advancedBytes += spent - before
 		return false
 	}
 	sub.Fleet.NoteHeld(hub.HeldForSubscribers)

@@ -130,7 +130,8 @@ func TestCrowdsCatchUp(t *testing.T) {
 		"batches of questions": beside(1, load{
 			token: "a1", rate: floodRate, perRequest: 1048, eventType: "attention.requested",
 		}),
-		"400 light agents": beside(400, load{token: "a1", rate: steadyRate / 400, eventBytes: 600}),
+		"a socket for each event": beside(4, load{token: "a1", rate: floodRate, eventBytes: 100_000, reconnects: true}),
+		"400 light agents":        beside(400, load{token: "a1", rate: steadyRate / 400, eventBytes: 600}),
 	} {
 		inWorlds(t, name, func(w *world) {
 			begin(w)
@@ -203,6 +204,7 @@ func TestAPaceLetsTheseThrough(t *testing.T) {
 	for name, l := range map[string]load{
 		"a light agent":                {token: "a3", rate: 6e3, eventBytes: 300},
 		"the small requests of a hook": {token: "a1", rate: 3e3, eventBytes: 1000, perRequest: 1},
+		"requests of some events":      {token: "a1", rate: 10e3, eventBytes: 400, perRequest: 8},
 	} {
 		inWorlds(t, name+" beside busy senders", func(w *world) {
 			w.fallBehind(18)

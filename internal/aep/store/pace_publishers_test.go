@@ -26,6 +26,7 @@ type load struct {
 	perRequest int     // events in each request; 0 for a socket
 	eventType  string
 	isExport   bool // it sends spans instead of events
+	reconnects bool // it opens a socket for each event, once the last one has arrived
 }
 
 // publisher offers events at a steady rate, and records how long they take to reach the witness.
@@ -57,15 +58,19 @@ func (w *world) publish(count int, l load) (added []*publisher) {
 	for range count {
 		p := &publisher{load: l, session: strconv.Itoa(len(w.senders)), limit: math.MaxInt}
 		p.began = w.now() + time.Duration(w.rand.IntN(100))*time.Millisecond
-		p.link = w.dial(w.anyLoop(), p.noteAnswer)
-		if l.perRequest == 0 {
-			p.OnData([]byte(relaytest.HandshakeRequest("x", "/socket?access_token="+l.token, relaytest.WSOptions{})))
-			p.OnData([]byte(aeptest.ClientFrame(relaytest.OpText, aeptest.HelloText)))
-		}
+		p.connect(w)
 		w.senders = append(w.senders, p)
 		added = append(added, p)
 	}
 	return added
+}
+
+func (p *publisher) connect(w *world) {
+	p.link = w.dial(w.anyLoop(), p.noteAnswer)
+	if p.perRequest == 0 {
+		p.OnData([]byte(relaytest.HandshakeRequest("x", "/socket?access_token="+p.token, relaytest.WSOptions{})))
+		p.OnData([]byte(aeptest.ClientFrame(relaytest.OpText, aeptest.HelloText)))
+	}
 }
 
 // dueAt returns when an event can be sent. The events of a request are due together.
@@ -83,6 +88,14 @@ func (p *publisher) act() {
 	if p.perRequest > 0 {
 		if p.requests == len(p.answers) && p.isDue() {
 			p.post()
+		}
+		return
+	}
+	if p.reconnects {
+		if p.isDone() && p.isDue() {
+			p.Reset()
+			p.connect(p.w)
+			p.OnData([]byte(aeptest.ClientFrame(relaytest.OpText, p.next())))
 		}
 		return
 	}

@@ -16,19 +16,22 @@ type spending struct {
 	classes [64]struct{ senders, bytes int64 }
 }
 
-// spender is a sender. A grant's small requests count apart from its large ones, because many
+// spender is a sender. A grant's requests of very different sizes count apart, because many
 // programs can share it, and a hook should not wait behind an import. All that passes the pace
 // anyway counts as the zero value, so that it delays nothing else of its sender.
 type spender struct {
-	sender  any
-	isLarge bool
+	sender any
+	size   int // 0 for up to 4 events, 1 for up to 32, 2 for up to 256, and so on
 }
 
 func spenderOf(sub *Submission) spender {
-	if sub.passesPace() {
+	switch {
+	case sub.passesPace():
 		return spender{}
+	case sub.Pipelined:
+		return spender{sender: sub.Sender}
 	}
-	return spender{sub.Sender, !sub.Pipelined && costOfEvents(sub.Events) > quietEvents}
+	return spender{sub.Sender, bits.Len(uint(costOfEvents(sub.Events)-1)) / 3}
 }
 
 // add counts a submission, and returns what its sender had spent before, and has now.
