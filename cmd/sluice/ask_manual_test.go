@@ -56,25 +56,32 @@ func TestAskInACIJob(t *testing.T) {
 			t.Skip(err)
 		}
 	}
-	private, public, err := signed.GenerateKey()
-	fixture.NoError(t, err)
-	signer, err := signed.NewSigner(private)
-	fixture.NoError(t, err)
+	// A change of the issuer's key ends the first token. Its expiry would make the test depend on time.
+	newToken := func() (token string, key []byte) {
+		private, public, err := signed.GenerateKey()
+		fixture.NoError(t, err)
+		signer, err := signed.NewSigner(private)
+		fixture.NoError(t, err)
+		token, err = signer.Sign(signed.Claims{
+			Issuer: "https://ci.sluice.test", Subject: "repo:acme/app:main", Audience: []string{"sluice"}, Expires: time.Now().Add(time.Hour),
+		})
+		fixture.NoError(t, err)
+		return token, public
+	}
+	first, firstKey := newToken()
+	second, secondKey := newToken()
+	keyFile := cmdtest.File(t, "key.pub", string(firstKey))
 	w := newAskWorld(t, fmt.Sprintf(
-		"[[issuer]]\nissuer = 'https://ci.sluice.test'\nkeys = '%s'\nskew = '0s'\nfleet = 'blue'\nmay = ['publish']\nsubjects = ['repo:acme/app:*']\n",
-		cmdtest.File(t, "key.pub", string(public)),
+		"[[issuer]]\nissuer = 'https://ci.sluice.test'\nkeys = '%s'\nfleet = 'blue'\nmay = ['publish']\nsubjects = ['repo:acme/app:*']\n", keyFile,
 	))
 	var asked atomic.Bool
 	issuer := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		life := 4 * time.Second
+		token := first
 		if asked.Load() {
-			life = time.Hour
+			token = second
 		}
-		token, err := signer.Sign(signed.Claims{
-			Issuer: "https://ci.sluice.test", Subject: "repo:acme/app:main", Audience: []string{"sluice"}, Expires: time.Now().Add(life),
-		})
-		if err != nil || r.FormValue("audience") != w.ada.URL || r.Header.Get("Authorization") != "Bearer runner" {
-			t.Errorf("request for a token: %v, %v", r.URL, err)
+		if r.FormValue("audience") != w.ada.URL || r.Header.Get("Authorization") != "Bearer runner" {
+			t.Errorf("request for a token: %v", r.URL)
 		}
 		_ = json.NewEncoder(out).Encode(map[string]string{"value": token}) // the job may have ended
 	}))
@@ -87,10 +94,16 @@ func TestAskInACIJob(t *testing.T) {
 		"SLUICE_URL=" + w.ada.URL, "RUNNER_TEMP=" + dir, "GITHUB_WORKFLOW=release", "GITHUB_SHA=abc",
 		"ACTIONS_ID_TOKEN_REQUEST_URL=" + issuer.URL + "/?v=2", "ACTIONS_ID_TOKEN_REQUEST_TOKEN=runner",
 	}, "bash", "-ec", strings.Replace(script, "sleep 60", "sleep 0.2", 1))
-	row := w.question()
+	w.question()
 	asked.Store(true)
-	poll.Until(t, "a connection with a newer token", func() bool { return strings.Contains(job.stderr.String(), "accepts events again") })
-	w.respond(row, 0, "--option", "allow")
+	poll.Until(t, "the second token", func() bool {
+		text, _ := os.ReadFile(filepath.Join(dir, "token"))
+		return strings.TrimSpace(string(text)) == second
+	})
+	w.relay.Stop()
+	fixture.NoError(t, os.WriteFile(keyFile, secondKey, 0o600))
+	w.relay = cmdtest.Serve(t, w.settings...)
+	w.respond(w.question(), 0, "--option", "allow")
 	job.exits(t, 0, "Allowed by ada\ndeployed")
 }
 
