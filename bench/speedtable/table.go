@@ -35,7 +35,7 @@ type Table struct {
 	Only  []string // names of loads and of servers; without any of a kind, all run
 	Fleet fleetload.Fleet
 
-	HasOtherSettings bool // the caller overrides some of the relay's
+	OtherSettings []string // those of the relay that the caller overrides, as NAME=VALUE
 
 	hold     time.Duration // for which a rate must hold
 	audience fleetload.Audience
@@ -69,9 +69,6 @@ func (t Table) Benchmark() (b runner.Benchmark, err error) {
 	}
 	t.audience.Consumers = min(t.Fleet.Consumers, fleetload.StandardConsumers)
 	b.Layout = t.layout()
-	if t.HasOtherSettings {
-		b.Method += "\n\n**In this run, `--env` has changed the relay's settings.**"
-	}
 	servers := t.selected(serverNames)
 	for _, name := range t.selected(loadNames) {
 		l, err := t.load(name)
@@ -119,8 +116,10 @@ func (t Table) load(name string) (runner.Load, error) {
 	return b.Loads[0], nil
 }
 
-const method = `Sluice has the settings that "sluice init" writes. So it syncs each event to disk before it delivers it, and under load its SLUICE_DELAY holds
-routine events back to send them together. The peers do neither. All servers have TLS, and share their cores with the client.
+const usualSettings = `Sluice has the settings that "sluice init" writes. So it syncs each event to disk before it delivers it, and under load its SLUICE_DELAY holds
+routine events back to send them together. The peers do neither.`
+
+const method = ` All servers have TLS, and share their cores with the client.
 No subscriber asks for a delay or for compression. Every delivery is checked, and timed from its scheduled send.
 
 - **one-event:** %[1]s subscribers connect, and are idle for %[2]v. Their memory is the growth of the server's heap and stacks, after a forced
@@ -139,9 +138,14 @@ bench/rivals/peers/README.md has their settings, and says what is unfair to each
 func (t Table) layout() results.Layout {
 	a := t.audience
 	audience := results.Count.Text(float64(a.Consumers))
+	title, settings := "The README's table", usualSettings
+	if len(t.OtherSettings) > 0 {
+		title = "The README's loads with other settings"
+		settings = "Sluice has the settings that \"sluice init\" writes, except for `" + strings.Join(t.OtherSettings, "`, `") + "`."
+	}
 	return results.Layout{
-		Name: "table", Title: "The README's table",
-		Method: fmt.Sprintf(method, audience, a.Idle, a.Events, a.Rate, results.Count.Text(float64(t.Fleet.Consumers)), t.hold, t.Fleet.Step),
+		Name: "table", Title: title,
+		Method: settings + fmt.Sprintf(method, audience, a.Idle, a.Events, a.Rate, results.Count.Text(float64(t.Fleet.Consumers)), t.hold, t.Fleet.Step),
 		Tables: []results.Table{
 			{Title: "One event to all", Loads: []string{oneEvent}},
 			{Title: "Fan-out, with a p99 under 1 s", Loads: []string{fanOut}},

@@ -109,3 +109,12 @@ func TestTheTableMeasuresForAsLongAsTheManualSays(t *testing.T) {
 		t.Errorf("the p99 rests on %d events, want at least 100", got)
 	}
 }
+
+func TestARunWithOtherSettingsIsNotTheREADMEsTable(t *testing.T) {
+	other := Quick
+	other.OtherSettings = []string{"SLUICE_HISTORY=0"}
+	usual, got := Quick.layout(), other.layout()
+	if got.Title == usual.Title || strings.Contains(got.Method, "syncs each event") || !strings.Contains(got.Method, "SLUICE_HISTORY=0") {
+		t.Errorf("%s\n\n%s", got.Title, got.Method)
+	}
+}

@@ -33,7 +33,7 @@ func tableEntry() entry {
 		benchmark: func(cmd *cli.Command, o *runner.Options) (b runner.Benchmark, err error) {
 			t := sizes(o, speedtable.Standard, speedtable.Quick)
 			t.Relay = o.Relay
-			t.HasOtherSettings = len(o.Env) > 0
+			t.OtherSettings = o.Env
 			t.Only = cmd.StringSlice(flagOnly)
 			applyFlag(cmd, flagConsumers, cmd.Int, &t.Fleet.Consumers)
 			t.Fleet.Client, err = fleetClientArgs()
