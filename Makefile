@@ -92,7 +92,7 @@ cluster: sluice $(NATS) ## run three NATS servers, three relays, a proxy and the
 
 .PHONY: sluice
 sluice: ## build bin/sluice quickly, without profile-guided optimization
-	@echo 'Building bin/sluice (first build: about 3 minutes on two cores, 110 MB of downloads)' >&2
+	@test -e bin/sluice || echo 'Building bin/sluice (first build: about 3 minutes on two cores, 110 MB of downloads)' >&2
 	@$(GO) build -ldflags '-s $(STAMP)' -o bin/sluice ./cmd/sluice
 
 .PHONY: build
