@@ -47,7 +47,7 @@ func (m *Metrics) Reasons(name, help string, counts map[string]int64) {
 
 // Refusals adds to the connections and requests that were refused unserved.
 func (m *Metrics) Refusals(counts map[string]int64) {
-	m.Reasons("sluice_refusals_total", "Connections and requests refused: cap, per_address, rate, descriptors, failed or accept_errors.", counts)
+	m.Reasons("sluice_refusals_total", "Connections and requests refused: cap, per_address, rate, descriptors, memory, failed or accept_errors.", counts)
 }
 
 // Commits adds the number and the total duration of a store's commits.
