@@ -134,7 +134,7 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 		"aepws-strict-types": "1", "aepws-extra-types": "a.b,c.d", "aepws-fragments": "refuse",
 		"idle-timeout": "7s", "shutdown-delay": "7s", "delay": "7s", "min-delay": "7s", "watch-tick": "7s",
 		"firehose-wait-for-producer": "1", "sync-registration": "nobody",
-		"history": "7777777", "history-age": "7m0s", "history-sync": "off", "board": "off", "cluster": "tls://a.example:7", "cluster-replicas": "5",
+		"history": "7777777", "history-age": "7m0s", "history-sync": "off", "board": "off", "pace": "off", "cluster": "tls://a.example:7", "cluster-replicas": "5",
 		"push": "off", "push-hosts": "push.example:7", "memory-limit": "777777777", "max-subscriber-age": "7s",
 	}
 	env := map[string][]string{ // what a flag has no effect without
