@@ -64,8 +64,8 @@ func kept(t *testing.T, frames []string) (seqs []int, rest []string) {
 }
 
 // TestLowSeveritiesAreDroppedOverTheSoftLimit: over SOFT, events of debug, of info
-// and of no severity are dropped, all others kept; when the consumer is up to date
-// it is told how many were dropped (R424a), and nothing is dropped any more.
+// and of no severity are dropped, all others kept. The consumer is told how many
+// were dropped (R424a), and once it is up to date, nothing is dropped any more.
 // Covers R420.
 func TestLowSeveritiesAreDroppedOverTheSoftLimit(t *testing.T) {
 	r := aeptest.NewRig(t, 64<<20)
