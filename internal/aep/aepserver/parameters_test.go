@@ -30,6 +30,9 @@ func TestAStreamWarnsOfIgnoredParameters(t *testing.T) {
 		"/sessions?watch=1&limit=5":                   `"limit" in the query`,
 		"/sessions?watch=1&state=waiting":             "",
 		"/stream?session=":                            `"session" in the query`,
+		"/stream?cursor=&live=0":                      "cursor is ignored: it is empty",
+		"/stream?cursor=&since=1h":                    "cursor is ignored: it is empty",
+		"/stream?cursor=now":                          "",
 		"/stream?&notices=&access_token=t&%6Cive=1":   "",
 	} {
 		r := aeptest.NewRig(t, 1<<20)
@@ -50,6 +53,7 @@ func TestAnIgnoredParameterLeavesTheResultAlone(t *testing.T) {
 	r := aeptest.NewRig(t, 1<<20)
 	r.Post(relaytest.Event{Session: "other"}.JSON())
 	aeptest.WantInOrder(t, openingOf(r, "/stream?from=all&live=0&session=job"), `filter={"session":"NAME"}`, `"session":"other"`, ": replay-complete")
+	aeptest.WantInOrder(t, openingOf(r, "/stream?from=all&live=0&cursor="), "cursor is ignored", `"session":"other"`, ": replay-complete")
 }
 
 // Covers R2404.
