@@ -86,7 +86,7 @@ func TestMergeConcurrently(t *testing.T) {
 		}
 		for p := from; p < before; p++ {
 			if e, _ := log.At(p); !got[e] && !marked[e.Session] {
-				t.Fatalf("entry %d is missing without a gap", p)
+				t.Fatalf("entry %d is lost, and the reader is not told", p)
 			}
 		}
 	}

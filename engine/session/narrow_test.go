@@ -174,7 +174,7 @@ func TestANarrowedMergeEqualsAFilteredOne(t *testing.T) {
 	}
 }
 
-// R3130: readers build the index in turns while entries leave. None misses one without a gap.
+// R3130: readers build the index in turns while entries leave. One that loses an entry is told.
 func TestNarrowedMergesReportWhatTrimmingTakes(t *testing.T) {
 	for seed := range uint64(slow.Size(2, 100)) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -195,7 +195,7 @@ func TestNarrowedMergesReportWhatTrimmingTakes(t *testing.T) {
 				if len(r.entries) > 0 && r.entries[0] == e {
 					r.entries = r.entries[1:]
 				} else if isFor(e, r.user) && !r.gaps[e.Session] {
-					t.Fatalf("seed %d: entry %d is missing without a gap", seed, e.Pos())
+					t.Fatalf("seed %d: entry %d is lost, and the reader is not told", seed, e.Pos())
 				}
 			}
 			if len(r.entries) > 0 {

@@ -33,7 +33,7 @@ type record struct {
 	fleet, team string // fleet is empty in a marker
 	batch       uint64
 
-	deleted bool // a reader may miss it without a gap
+	deleted bool // a reader may miss it, and is not told
 	lost    bool // a reader may miss it after a gap
 	// anyFleet says that the relay cannot tell whose event it has lost.
 	anyFleet bool
