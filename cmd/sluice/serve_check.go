@@ -61,7 +61,7 @@ func (a *app) checkService(root *cli.Command, unit *service.Settings) (warnings 
 	}
 	cfg, err := readConfig(a.Lookup, sockets)
 	if err != nil {
-		return warnings, service.WithRootHint(err)
+		return append(warnings, cfg.Warnings...), service.WithRootHint(err)
 	}
 	more, err := checkStart(cfg, unit)
 	return append(warnings, more...), err

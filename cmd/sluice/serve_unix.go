@@ -63,7 +63,7 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 	doubts = append(doubts, a.unknownVariables(cmd, cfg.Serves)...)
 	warnings := append(cmdline.Warnings(cmd), doubts...)
 	if err != nil {
-		cmdline.Warn(cmd, doubts...)
+		cmdline.Warn(cmd, append(doubts, cfg.Warnings...)...)
 		if unit != nil {
 			err = service.WithRootHint(err)
 		}

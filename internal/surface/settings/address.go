@@ -14,7 +14,9 @@ const MaxPathBytes = 4095
 
 // Path binds the path of a file.
 func Path(p *string) Value {
-	return Text(p).Checked(func(s string) error {
+	v := Text(p)
+	v.doubt = pathDoubt
+	return v.Checked(func(s string) error {
 		if why := UnusablePath(s, MaxPathBytes); why != "" {
 			return fmt.Errorf("%s is %w: %s", Quote(s), ErrPath, why)
 		}

@@ -51,7 +51,11 @@ func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // Credential binds a secret that the relay presents to another server.
 func Credential(p *Secret) Value {
-	return Value{Format: func() string { return p.String() }, Parse: func(s string) error { *p = NewSecret(s); return nil }}
+	return Value{
+		Format: func() string { return p.String() },
+		Parse:  func(s string) error { *p = NewSecret(s); return nil },
+		doubt:  secretDoubt,
+	}
 }
 
 // Token binds a secret that protects some of the relay's routes. A relay that

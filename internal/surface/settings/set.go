@@ -96,6 +96,12 @@ func (s *Set) read(env, text string, v Value) {
 	if err := v.Parse(text); err != nil {
 		s.Fail(env, err)
 	}
+	if v.doubt == nil {
+		return
+	}
+	if why := v.doubt(text); why != "" {
+		s.Warn(env + " " + why)
+	}
 }
 
 // ListAfter lists the next settings right after env, which is declared already.
