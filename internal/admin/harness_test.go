@@ -120,7 +120,7 @@ func serveSource(t *testing.T, source Source, limits timing) *fixture {
 		limits = defaultTiming
 	}
 	log := &relaytest.LogBuffer{}
-	s, err := start(Config{
+	s, err := start(t.Context(), Config{
 		Addr: "127.0.0.1:0", Source: source, Version: "v1.2.3",
 		Log: slog.New(slog.NewTextHandler(log, nil)),
 	}, limits)

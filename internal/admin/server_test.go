@@ -46,7 +46,7 @@ func counterValue(t *testing.T, f *fixture, name string) float64 {
 
 func TestStartOff(t *testing.T) {
 	for _, addr := range []string{"", Off} {
-		s, err := Start(Config{Addr: addr})
+		s, err := Start(t.Context(), Config{Addr: addr})
 		if s != nil || err != nil {
 			t.Fatalf("Start(%q) = %v, %v", addr, s, err)
 		}
@@ -64,7 +64,7 @@ func TestStartErrors(t *testing.T) {
 	defer func() { _ = taken.Close() }()
 	f := func(name string, cfg Config, want error) {
 		t.Helper()
-		s, err := Start(cfg)
+		s, err := Start(t.Context(), cfg)
 		if s != nil || !errors.Is(err, want) {
 			t.Errorf("%s: %v, %v, want %v", name, s, err, want)
 		}
@@ -74,7 +74,7 @@ func TestStartErrors(t *testing.T) {
 	f("too many colons", Config{Addr: "::1:8788", Source: &fakeSource{}}, ErrConfig)
 	f("no source", Config{Addr: "127.0.0.1:0"}, ErrConfig)
 
-	s, err := Start(Config{Addr: "127.0.0.1:99999", Source: &fakeSource{}})
+	s, err := Start(t.Context(), Config{Addr: "127.0.0.1:99999", Source: &fakeSource{}})
 	if s != nil || err == nil {
 		t.Errorf("port out of range: %v, %v", s, err)
 	}
@@ -171,7 +171,7 @@ func TestHeadHasTheMainPortsLimit(t *testing.T) {
 // ADMIN-4, also with a full house and connections that wait in the kernel.
 func TestCloseLeavesNothing(t *testing.T) {
 	for _, conns := range []int{0, 1, maxConns, maxConns + 8} {
-		s, err := Start(Config{Addr: "127.0.0.1:0", Source: &fakeSource{}})
+		s, err := Start(t.Context(), Config{Addr: "127.0.0.1:0", Source: &fakeSource{}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,12 +1,16 @@
 package relay_test
 
 import (
+	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -96,6 +100,41 @@ func TestAdminListenerStartsWhenItsPortIsReleased(t *testing.T) {
 	r.AwaitLog(t, `msg="admin listener"`)
 	if got := admin.Get(t, "/livez").Status; got != 200 {
 		t.Errorf("GET /livez: %d", got)
+	}
+}
+
+// It is not parallel, because it replaces the resolver.
+func TestAdminLookupDelaysNoReloadOrStop(t *testing.T) {
+	for _, hangsAtStart := range []bool{true, false} {
+		var hangs atomic.Bool
+		hangs.Store(hangsAtStart)
+		asked, done := make(chan struct{}), make(chan struct{})
+		noteAsked := sync.OnceFunc(func() { close(asked) })
+		usual := net.DefaultResolver
+		net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+			if hangs.Load() {
+				noteAsked()
+				<-done
+			}
+			return nil, errors.New("no name server")
+		}}
+		restore := sync.OnceFunc(func() {
+			close(done)
+			net.DefaultResolver = usual
+		})
+		defer restore()
+
+		tokens := filepath.Join(t.TempDir(), "tokens")
+		fixture.NoError(t, os.WriteFile(tokens, []byte(fixture.Token), 0o600))
+		r := fixture.Run(t, fixture.Config(t, map[string]string{"SLUICE_ADMIN": "vpn.sluice.test:0", "AEP_TOKEN_FILE": tokens}))
+		r.AwaitLog(t, "retrying=true")
+		hangs.Store(true)
+		<-asked
+		r.Reload <- struct{}{}
+		r.AwaitLog(t, "msg=reloaded")
+		r.Terminate()
+		fixture.NoError(t, r.Wait())
+		restore()
 	}
 }
 

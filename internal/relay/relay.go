@@ -56,8 +56,9 @@ type Relay struct {
 	// closeRate is the constant, unless a test lowers it before Start.
 	closeRate int
 
-	// Set by Run, before it shuts down.
-	admin *admin.Server
+	// Set by Run, before it shuts down. Read admin only after stopAdminRetries.
+	admin      *admin.Server
+	endRetries func() // ends the attempts to set admin
 
 	// Each has its own lock.
 	erasures    erasures

@@ -10,10 +10,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"syscall"
-	"time"
 
-	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
@@ -44,7 +41,8 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 	if err != nil {
 		return err
 	}
-	retryAdmin, err := r.open(ctx)
+	defer r.stopAdminRetries()
+	err = r.open(ctx)
 	if errors.Is(err, context.Canceled) {
 		log.Info("stopped while starting")
 		return nil
@@ -77,8 +75,6 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 		select {
 		case <-ctl.Reload:
 			r.reload()
-		case <-retryAdmin:
-			retryAdmin = r.startAdmin(false)
 		case <-ctx.Done():
 			log.Info("shutting down", "delay", cfg.ShutdownDelay, "drain", cfg.Drain)
 			return r.end(context.WithoutCancel(ctx), ctl)
@@ -96,14 +92,16 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 
 // open binds the relay's and the admin listener's addresses. If a surface has
 // state to restore, the admin listener comes first, to answer probes meanwhile.
-func (r *Relay) open(ctx context.Context) (retryAdmin <-chan time.Time, err error) {
+func (r *Relay) open(ctx context.Context) error {
 	if slices.ContainsFunc(r.surfaces, func(s *opened) bool { return s.Restore != nil }) {
-		return r.startAdmin(true), r.listen(ctx)
+		r.startAdmin(ctx)
+		return r.listen(ctx)
 	}
 	if err := r.listen(ctx); err != nil {
-		return nil, err
+		return err
 	}
-	return r.startAdmin(true), nil
+	r.startAdmin(ctx)
+	return nil
 }
 
 // logReachable names the bound addresses that are not loopback, because setting a
@@ -175,45 +173,4 @@ func (r *Relay) end(ctx context.Context, ctl Control) error {
 			r.reload()
 		}
 	}
-}
-
-// adminRetry is how often a taken admin address is tried again.
-const adminRetry = time.Second
-
-// startAdmin starts the admin listener; the relay serves without one if that
-// fails. If the address is taken, as by the old relay in a rolling update, retry
-// fires when it is time to call again. Only the first failure is logged.
-func (r *Relay) startAdmin(first bool) (retry <-chan time.Time) {
-	if r.cfg.Admin == "" {
-		return nil
-	}
-	srv, err := admin.Start(admin.Config{
-		Addr: r.cfg.Admin, Source: r.monitor, Log: r.log, Version: r.host.Version,
-		Auth: r.host.Auth, OtherSecrets: r.cfg.AnyToken, Boot: r.bootSource(),
-	})
-	if err == nil {
-		r.admin = srv
-		r.heartbeatStart()
-		r.log.Info("admin listener", "addr", srv.Addr())
-		return nil
-	}
-	if first {
-		taken := errors.Is(err, syscall.EADDRINUSE)
-		r.log.Warn("no admin listener", "addr", r.cfg.Admin, "error", err, "retrying", taken)
-		if !taken {
-			return nil
-		}
-	}
-	return time.After(adminRetry)
-}
-
-// bootSource returns the function that gives the boot ID, or nil if no surface
-// has one. The ID changes when a history is loaded (R804).
-func (r *Relay) bootSource() func() string {
-	for _, s := range r.surfaces {
-		if source, ok := s.Surface.(interface{ Boot() string }); ok {
-			return source.Boot
-		}
-	}
-	return nil
 }

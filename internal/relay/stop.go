@@ -93,6 +93,7 @@ func (r *Relay) shutdown(ctx context.Context) error {
 
 // release stops the loops and closes the stores and the admin listener.
 func (r *Relay) release() error {
+	r.stopAdminRetries()
 	err := r.stopSurfaces(surface.Flush)
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
