@@ -21,6 +21,9 @@ type route struct {
 	counter *serve.Route
 }
 
+// isUnknown reports whether r stands for the paths that have no route.
+func (r *route) isUnknown() bool { return r.counter.Name == admin.OtherRoute }
+
 // resolver finds the routes of a surface whose paths are not all fixed.
 type resolver struct {
 	resolve func(path []byte) []byte
@@ -38,13 +41,15 @@ type routeTable struct {
 	// rest answers what nobody claims. It is nil if no surface has surface.Rest.
 	rest serve.Handler
 	// home is the first surface.Hooks.Home, or nil.
-	home serve.Handler
+	home    serve.Handler
+	slashes *slashLog
 }
 
 // makeRoutes fills the table. Where two surfaces have the same path, the later wins.
 func (r *Relay) makeRoutes() {
 	t, v := &r.routes, newVerifier(r.host.Auth, r.cfg.Memory)
 	t.exact = map[string]*route{}
+	t.slashes = newSlashLog(r.log, r.logPath)
 	t.unknown = t.add(ownName, admin.OtherRoute, handlerFunc(t.serveRest))
 	for _, own := range config.OwnRoutes {
 		t.exact[own.Path] = t.add(ownName, own.Path, handlerFunc(r.serveOwn))
@@ -93,7 +98,13 @@ func (t *routeTable) find(path []byte) *route {
 }
 
 // Serve implements serve.Handler.
-func (t *routeTable) Serve(x *serve.Exchange) { t.find(x.Head.Path).handler.Serve(x) }
+func (t *routeTable) Serve(x *serve.Exchange) {
+	r := t.find(x.Head.Path)
+	if r.isUnknown() {
+		t.slashes.check(t, x)
+	}
+	r.handler.Serve(x)
+}
 
 // counter implements serve.Config.Route.
 func (t *routeTable) counter(path []byte) *serve.Route { return t.find(path).counter }
