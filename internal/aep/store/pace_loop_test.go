@@ -31,8 +31,8 @@ func inWorlds(t *testing.T, name string, test func(w *world)) {
 
 func inWorld(t *testing.T, name string, cfg worldConfig, test func(w *world)) {
 	t.Run(fmt.Sprintf("%s/%+v", name, cfg), func(t *testing.T) {
-		if testing.Short() {
-			t.Skip("it writes a gigabyte")
+		if testing.Short() || slow.Race {
+			t.Skip("it writes a gigabyte, all on one goroutine")
 		}
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) { test(newWorld(t, cfg)) })
