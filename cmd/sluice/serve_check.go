@@ -70,7 +70,7 @@ func (a *app) checkService(root *cli.Command, unit *service.Settings) (warnings 
 // checkStart returns what else would stop a relay with a valid configuration, and
 // changes nothing (R1511). unit is nil unless that relay is the service.
 func checkStart(cfg config.Config, unit *service.Settings) (warnings []string, err error) {
-	warnings = slices.Concat(cfg.Warnings, cfg.AccessDoubts())
+	warnings = slices.Concat(cfg.Warnings, cfg.AccessDoubts(), cfg.CertificateDoubts())
 	if areBuffersTight(cfg) {
 		warnings = append(warnings, buffersTightWarning)
 	}

@@ -156,6 +156,8 @@ func adviceTLS(err error) string {
 		return "renew the certificate; if it is fresh, the clock of this machine is wrong"
 	case errors.As(err, &unknown):
 		return "the certificate authority is not trusted here: serve the whole chain, or pass your authority with --ca-file"
+	case errors.As(err, &host) && len(host.Certificate.DNSNames) == 0 && len(host.Certificate.IPAddresses) == 0:
+		return "the certificate has no subjectAltName for a host, and its common name does not count: make a new one as docs/reference/tls.md shows"
 	case errors.As(err, &host):
 		return "the certificate is for another name: use that name, or get a certificate for this one"
 	case errors.As(err, &plain), strings.Contains(err.Error(), "server gave HTTP response"):

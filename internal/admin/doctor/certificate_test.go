@@ -39,3 +39,16 @@ func TestCertificateVerdicts(t *testing.T) {
 	f(series("a", -1, 90)+series("b", 13, 90), Fail, "for a expired")
 	f(expiryMetric+`{name="a"} 0`, Fail, "no certificate for a")
 }
+
+func TestAdviceForACertificateWithoutTheHost(t *testing.T) {
+	f := func(want string, names ...string) {
+		t.Helper()
+		leaf := testcert.NewCA().Issue(time.Now().Add(time.Hour), names...).TLS().Leaf
+		if got := adviceTLS(leaf.VerifyHostname("relay.test")); !strings.Contains(got, want) {
+			t.Errorf("%q: %q, want %q", names, got, want)
+		}
+	}
+	f("no subjectAltName")
+	f("another name", "other.test")
+	f("another name", "127.0.0.1")
+}

@@ -112,3 +112,20 @@ func TestExpiredCertificateStartsWithAWarning(t *testing.T) {
 		t.Errorf("%v, log %s", err, log.String())
 	}
 }
+
+// Covers R963.
+func TestCertificateWithoutAHostIsServedWithAWarning(t *testing.T) {
+	f := func(want int, names ...string) {
+		t.Helper()
+		var log relaytest.LogBuffer
+		cert, key := ca.Issue(time.Now().Add(time.Hour), names...).Write(t.TempDir())
+		_, err := WatchFiles(&watch.Watcher{Log: logTo(&log)}, cert, key)
+		doubts := FileDoubts(cert, key)
+		if err != nil || strings.Count(log.String(), "no subjectAltName") != want || len(doubts) != want {
+			t.Errorf("%q: %v, doubts %q, log %s", names, err, doubts, log.String())
+		}
+	}
+	f(1)
+	f(0, "a.test")
+	f(0, "127.0.0.1")
+}

@@ -13,6 +13,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/watch"
 )
 
+const refusedWarning = "clients will refuse the certificate"
+
+var errNoNames = errors.New("it has no subjectAltName for a host, and browsers and sluice's commands ignore the common name; " +
+	"make a new one as docs/reference/tls.md shows")
+
 // Held describes the certificate in use for a name. Leaf is nil while there is none.
 type Held struct {
 	Name string
@@ -39,6 +44,19 @@ func WatchFiles(w *watch.Watcher, certFile, keyFile string) (*Files, error) {
 func CheckFiles(certFile, keyFile string) error {
 	_, err := WatchFiles(&watch.Watcher{Log: slog.New(slog.DiscardHandler)}, certFile, keyFile)
 	return err
+}
+
+// FileDoubts returns a warning if the certificate, which has passed [CheckFiles],
+// is valid for no host.
+func FileDoubts(certFile, keyFile string) []string {
+	f, err := WatchFiles(&watch.Watcher{Log: slog.New(slog.DiscardHandler)}, certFile, keyFile)
+	if err != nil {
+		return nil
+	}
+	if err := checkNames(f.current.Load().Leaf); err != nil {
+		return []string{fmt.Sprintf("%s %q: %v", refusedWarning, certFile, err)}
+	}
+	return nil
 }
 
 // CheckPair returns the chain in certPEM, or why a relay that serves it with keyPEM
@@ -82,13 +100,23 @@ func (f *Files) load(texts [][]byte, cause watch.Cause) (attrs []any, err error)
 		if old := f.current.Load(); old != nil && checkDates(old.Leaf) == nil {
 			return nil, fmt.Errorf("%q: %w", f.paths[0], err)
 		}
-		f.log.Warn("clients will refuse the certificate", "file", f.paths[0], "error", err)
+		f.log.Warn(refusedWarning, "file", f.paths[0], "error", err)
+	}
+	if err := checkNames(cert.Leaf); err != nil { // curl, Node and Python may accept it
+		f.log.Warn(refusedWarning, "file", f.paths[0], "error", err)
 	}
 	f.current.Store(cert)
 	if cause == watch.Start {
 		f.log.Info("certificate loaded", attrs...)
 	}
 	return attrs, nil
+}
+
+func checkNames(leaf *x509.Certificate) error {
+	if len(leaf.DNSNames) == 0 && len(leaf.IPAddresses) == 0 {
+		return errNoNames
+	}
+	return nil
 }
 
 func checkDates(leaf *x509.Certificate) error {

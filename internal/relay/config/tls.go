@@ -225,3 +225,12 @@ func (c Config) CheckCertificate() error {
 	}
 	return nil
 }
+
+// CertificateDoubts returns the warnings about a certificate that
+// [Config.CheckCertificate] has passed. Loops must not call it.
+func (c Config) CertificateDoubts() []string {
+	if c.TLS.CertFile == "" {
+		return nil
+	}
+	return certs.FileDoubts(c.TLS.CertFile, c.TLS.KeyFile)
+}
