@@ -91,6 +91,7 @@ type Device struct {
 	id           atomic.Pointer[synccrypt.Identity]
 	schema       atomic.Int64 // the stored schema version, as last read
 	warnedBehind atomic.Bool  // the warning about a clock that is behind was logged
+	lostUnsent   atomic.Int64 // unsent edits that have lost since the last sumUpLostUnsent
 
 	mu sync.Mutex
 	// Guarded by mu.

@@ -2,6 +2,10 @@ package device
 
 import "github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 
+// maxLostNamed is how many lost edits one sync names. With the line that counts the
+// others, they fit on a terminal.
+const maxLostNamed = 20
+
 // warnIfOutdated warns of edits that a wrong clock lets lose against earlier
 // ones (D22). The next sync may be too late for that: the clock can be right
 // again by then. The edits are stored, so a failed read only costs the warning.
@@ -29,5 +33,24 @@ func (d *Device) warnOfLostEdits() {
 			d.o.Log.Warn("an edit was restamped with an earlier time, and another device's edit has replaced it; check the row",
 				"table", e.Table, "id", e.ID, "replacedBy", e.Winner)
 		}
+	}
+}
+
+// warnOfLostUnsent names unsent edits that have lost (D32). It does so at once,
+// because nothing stores them.
+func (d *Device) warnOfLostUnsent(list []devicestore.LostEdit) {
+	for _, e := range list {
+		if d.lostUnsent.Add(1) <= maxLostNamed {
+			d.o.Log.Warn("an unsent edit has lost to a later one from another device; check the row",
+				"table", e.Table, "id", e.ID, "replacedBy", e.Winner)
+		}
+	}
+}
+
+// sumUpLostUnsent counts the edits that warnOfLostUnsent has left out, and lets it
+// name others again.
+func (d *Device) sumUpLostUnsent() {
+	if n := d.lostUnsent.Swap(0); n > maxLostNamed {
+		d.o.Log.Warn("more unsent edits have lost to later ones", "rows", n-maxLostNamed)
 	}
 }

@@ -131,6 +131,7 @@ func (l *link) apply(rel devicestore.Relay, f fetched) (devicestore.Applied, err
 	if a.Rows > 0 {
 		l.d.warnOfLostEdits()
 	}
+	l.d.warnOfLostUnsent(a.Lost)
 	l.report.Pulled += int64(f.count)
 	l.report.Rows += int64(a.Rows)
 	l.report.Deferred += int64(a.Deferred)

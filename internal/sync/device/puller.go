@@ -46,6 +46,7 @@ func (p *puller) run(ctx context.Context) {
 	p.incomplete = errorLog{what: "not in sync", relay: p.link.url}
 	for {
 		d, err := p.once(ctx)
+		p.f.d.sumUpLostUnsent()
 		if err != nil && ctx.Err() == nil {
 			failure.say(p.f.d.o.Log, time.Now(), err)
 		}

@@ -135,6 +135,7 @@ func (f *refetch) page(ctx context.Context, g *loopGuard, after string, limit in
 	if a.Copied {
 		f.d.warnCopied()
 	}
+	f.d.warnOfLostUnsent(a.Lost)
 	f.report.Rows += int64(a.Rows)
 	f.report.Deferred += int64(a.Deferred)
 	if a.New > 0 {

@@ -95,6 +95,7 @@ func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 		})
 	}
 	group.Wait()
+	d.sumUpLostUnsent()
 	_, err = d.applyDue()
 	localErr := errors.Join(dueErr, err, d.resolveDamaged())
 	report.newOwner = slices.ContainsFunc(links, func(l *link) bool { return l.empty }) &&

@@ -19,6 +19,7 @@ func TestPlans(t *testing.T) {
 	for _, query := range []string{
 		selectRow, updateRow, selectSeen, selectQueued, selectKeys, deleteEvent,
 		selectPending, selectOutdated, selectUnsealed, selectMissing, selectPurgeable, selectDisplaced, selectDeferredSchema, selectNewRetraction,
+		selectUnsentRow,
 		"SELECT relay, hlc, ack FROM owed WHERE change = ? AND seed = 1",
 		"UPDATE owed SET ack = ? WHERE relay = ? AND hlc = ? AND ack = 0",
 		"SELECT min(hlc) FROM seen", "SELECT min(hlc) FROM deferred WHERE kind = 1", selectAnyDue, selectDue,

@@ -52,6 +52,8 @@ type Applied struct {
 	Seen     int  // events that were in the seen set
 	Copied   bool // another installation has used our id, which was replaced (D16)
 	Stale    bool // the cursor or generation has moved on; nothing was changed
+
+	Lost []LostEdit // unsent edits that the page has replaced (D32)
 }
 
 func (e *Event) examine(now time.Time) (ahead bool, err error) {
@@ -190,11 +192,19 @@ func (in *pageTx) take(e *Event) error {
 	if e.Defer != Apply {
 		return in.postpone(e)
 	}
-	applied, err := in.apply(e, in.relay.id)
-	if applied {
-		in.sum.Rows++
+	unsent, err := in.threatensUnsent(e)
+	if err != nil {
+		return err
 	}
-	return err
+	applied, err := in.apply(e, in.relay.id)
+	if err != nil || !applied {
+		return err
+	}
+	in.sum.Rows++
+	if unsent {
+		in.sum.Lost = append(in.sum.Lost, LostEdit{Key: e.Key, Winner: e.ID})
+	}
+	return nil
 }
 
 // apply stores the event as its row if it is newer (DEVICESTORE-6). from is the

@@ -3,6 +3,7 @@ package devicestore
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -105,7 +106,7 @@ func TestCompareAndSet(t *testing.T) {
 		t.Helper()
 		before := must(s.state())(t)
 		a, err := s.ApplyPage(id, p, noon)
-		if err != nil || a != want {
+		if err != nil || !reflect.DeepEqual(a, want) {
 			t.Fatalf("%s: %+v, %v, want %+v", what, a, err, want)
 		}
 		if after := must(s.state())(t); want.Stale && after != before {

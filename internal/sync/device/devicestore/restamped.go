@@ -20,8 +20,7 @@ CREATE TABLE restamped (
 CREATE INDEX restamped_lost ON restamped (winner) WHERE winner != '';
 `
 
-// LostEdit is a restamped edit that was replaced by an event that its original
-// stamp would have beaten.
+// LostEdit is a local edit that another device's event has replaced.
 type LostEdit struct {
 	Key
 	Winner string // the event's id
@@ -62,8 +61,9 @@ func (t *tx) noteLost(old Row, winner string) (err error) {
 		winner, old.Table, old.ID, old.HLC)
 }
 
-// TakeLostEdits returns up to MaxListCount lost edits, each to one caller only.
-// Without any it costs one read.
+// TakeLostEdits returns up to MaxListCount restamped edits that lost to an event
+// that their original stamp would have beaten, each to one caller only. Without
+// any it costs one read.
 func (s *Store) TakeLostEdits() (list []LostEdit, err error) {
 	const lost = "FROM restamped INDEXED BY restamped_lost WHERE winner != '' LIMIT ?"
 	if some, err := s.texts("SELECT winner "+lost, 1); err != nil || len(some) == 0 {
