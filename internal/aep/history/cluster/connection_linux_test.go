@@ -265,6 +265,23 @@ func TestTheLogNamesWhyAReconnectFails(t *testing.T) {
 	})
 }
 
+// Covers R4737.
+func TestTheWaitStaysShortWhileNATSRefusesHandshakes(t *testing.T) {
+	t.Parallel()
+	c := natstest.Start(t, 1, account)
+	r, log := openAsUser(t, testConfig(c))
+	r.follow(0).expect()
+	c.Reload(password, "another")
+	awaitLine(t, log, "cannot reconnect to NATS")
+	for range 10 {
+		if wait := r.conn.backoff.next(); wait > 2*time.Second {
+			t.Fatalf("it would wait for %v", wait)
+		}
+	}
+	c.Reload("another", password)
+	r.add("stored")
+}
+
 // startCloser starts a server that completes each handshake, says its last words and disconnects.
 func startCloser(t *testing.T, lastWords string, connections *atomic.Int64) (url string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
