@@ -484,7 +484,7 @@ test-clients: test-own-clients $(NATS) ## run our clients, public ones and a bro
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/testrig/nodetest ./internal/firehose/e2e/interop ./internal/aepws/e2e/interop ./internal/auth/e2e/interop
 	$(WITH_NATS) SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/test/deploy
-	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
+	$(WITH_NATS) SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/board ./internal/aep/e2e/otel
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/node $(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/chat

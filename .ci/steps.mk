@@ -43,13 +43,14 @@ ci-test-cluster:
 # One or two scenarios for each part of the board.
 CI_BOARD := signingIn fleetsAreApart textStaysText answersAreBound outcomesOfAnswers questionsStayUnderTheFinger
 CI_BOARD += relayIsKilled runsEndInTheInbox sessionIsSteered aStreamedReplyIsOneEntry aHiddenTabOnlyCounts aBusyFleetIsDrawnSparingly
+CI_BOARD += smallScrollsAddUp aPlainPageIsOnlyAStandIn pagesAreReadOnceNATSIsBack
 alternatives = ^($(subst $() ,|,$(strip $(1))))$$
 
 ci-test-clients: export SLUICE_CLIENTS = $(CURDIR)/bench/out/clients
-ci-test-clients:
+ci-test-clients: $(NATS)
 	$(MAKE) test-own-clients CLIENT_FLAGS='-parallel=4 -skip=/^bun' TIMEOUT=20m
 	$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/auth/e2e/interop
-	$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestBoard$$/$(call alternatives,$(CI_BOARD))' ./internal/aep/e2e/board
+	$(WITH_NATS) $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestBoard$$/$(call alternatives,$(CI_BOARD))' ./internal/aep/e2e/board
 	.ci/node $(GO) test -count=1 -v -timeout $(TIMEOUT) -skip '^TestChatInNext$$' ./internal/aep/e2e/chat
 	.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice
 

@@ -10,6 +10,7 @@ import { record, text } from "./wire.mjs";
 /** @import {AgentEvent, Place, Row, Totals} from "./wire.mjs" */
 
 /** @typedef {{bytes: number}} Pace How large the next page of a list may be. Each answer sets it (R4241). */
+/** @typedef {{boot: string, events: AgentEvent[], next?: string, incomplete?: boolean}} EventPage */
 
 const silence = 10_000;
 const firstPageBytes = 48_000; // 0.8 s at 0.5 Mbit/s
@@ -44,10 +45,10 @@ function parsed(body) {
 	}
 }
 
-/** Sends a GET, and reads its answer to the end. The relay redirects none of them. @param {string} path */
-async function request(path) {
+/** Sends a GET, and reads its answer to the end. The relay redirects none of them. @param {string} path @param {() => void} [onBegin] */
+async function request(path, onBegin) {
 	try {
-		return await transfer(path, { headers: token ? { Authorization: `Bearer ${token}` } : {}, cache: "no-store", redirect: "manual" }, silence);
+		return await transfer(path, { headers: token ? { Authorization: `Bearer ${token}` } : {}, cache: "no-store", redirect: "manual" }, silence, onBegin);
 	} catch {
 		throw new Temporary("the relay cannot be reached");
 	}
@@ -56,10 +57,11 @@ async function request(path) {
 /**
  * Returns the relay's answer, or throws.
  * @param {string} path @param {(answer: Record<string, unknown>) => boolean} isExpected @param {Pace} [pace] limits the answer's size
+ * @param {() => void} [onBegin]
  */
-async function get(path, isExpected, pace) {
+async function get(path, isExpected, pace, onBegin) {
 	const began = performance.now();
-	const { response, body } = await request(pace ? `${path}&bytes=${pace.bytes}` : path).catch((error) => {
+	const { response, body } = await request(pace ? `${path}&bytes=${pace.bytes}` : path, onBegin).catch((error) => {
 		isIntercepted = false;
 		throw error;
 	});
@@ -118,10 +120,11 @@ export async function refusal() {
 /**
  * Reads a page of a session's events, oldest first (R59, R841).
  * @param {Place} place @param {Record<string, string>} query @param {Pace} [pace]
+ * @param {() => void} [onBegin] is called when the answer begins
  */
-export async function sessionEvents({ session, fleet }, query, pace) {
+export async function sessionEvents({ session, fleet }, query, pace, onBegin) {
 	const path = `sessions/events?${new URLSearchParams({ session, ...(fleet && { fleet }), ...query })}`;
-	return /** @type {{boot: string, events: AgentEvent[], next?: string, incomplete?: boolean}} */ (await get(path, ({ events }) => Array.isArray(events), pace));
+	return /** @type {EventPage} */ (await get(path, ({ events }) => Array.isArray(events), pace, onBegin));
 }
 
 /** Reads a page of all the sessions that the relay remembers, the latest first (R842). @param {string} page @param {Pace} pace */

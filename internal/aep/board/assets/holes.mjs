@@ -17,7 +17,7 @@ const marks = new Map();
 export const failureText = ({ reason, isTemporary }) => `The events could not be read: ${reason}.${isTemporary ? " Trying again…" : ""}`;
 
 /** Returns the event after which a failed or unfinished read has left a hole. Any other failure is at the top. @param {History} past */
-export const unreadAfter = ({ failure, isBridging, unread }) => (failure || isBridging ? unread?.after : undefined);
+export const unreadAfter = ({ failure, isBridging, unread }) => (failure || isBridging || unread?.hasPlainPage ? unread?.after : undefined);
 
 function newMark() {
 	const button = element("button", "plain", ["Try again"]);

@@ -62,7 +62,7 @@ function received(message) {
 			return repaint(rowDelay);
 		case "subscribed":
 			return message.id === subscription && load();
-		case "shed": // events are missing; a new connection reads them again
+		case "shed": // it comes before any later event, so a new connection reads on from the last one
 			return drop();
 		case "closing": {
 			const { reason, detail } = /** @type {Closing} */ (message);

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/testrig/natstest"
 	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
@@ -40,6 +41,9 @@ const team = `grant = [
 ]
 [fleet.blue]
 owners = true`
+
+// onNATS is a setting that run completes with the address of a new NATS server.
+const onNATS = "SLUICE_CLUSTER="
 
 // browserCount is how many scenarios run at once.
 const browserCount = 2
@@ -84,6 +88,12 @@ func TestBoard(t *testing.T) {
 	run := func(scenario string, settings ...string) {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
+			var nats *natstest.Server
+			if slices.Contains(settings, onNATS) {
+				cluster := natstest.Start(t, 1)
+				nats = cluster.Servers[0]
+				settings[slices.Index(settings, onNATS)] += cluster.URL()
+			}
 			devtools := <-browsers
 			t.Cleanup(func() { browsers <- devtools }) // runs after the script is killed
 
@@ -113,6 +123,10 @@ func TestBoard(t *testing.T) {
 					unlock()
 				case "start":
 					relay = testrelay.SpawnKilled(t, settings...)
+				case "stop NATS":
+					nats.Stop()
+				case "start NATS":
+					nats.Start()
 				default:
 					t.Fatal(line)
 				}
@@ -156,6 +170,7 @@ func TestBoard(t *testing.T) {
 	run("cardShowsLastWords", access)                             // R2836, R2838, R4380, R4382
 	run("aStreamedReplyIsOneEntry", access)                       // R3422
 	run("aStreamedReplySaysWhatItLacks", access)                  // R3421
+	run("smallScrollsAddUp", access)                              // R2834
 	run("sessionsThatOnlyReport", access)
 	run("demoTellsAStory", access)
 
@@ -164,6 +179,10 @@ func TestBoard(t *testing.T) {
 	run("lostEventsAreMarked", access, "AEP_BUFFER=20") // R3701, R3810
 	run("aCallUnfoldsToAllThatItHas", access)           // R3702, R3811
 	run("outputLosesOnlyItsColours", access)            // R3703
+
+	run("aPlainPageIsOnlyAStandIn", access)                                   // R3701
+	run("pagesAreReadOnceNATSIsBack", access, onNATS, "SLUICE_HISTORY=64MiB") // R3701
+	run("shedEventsAreReadAgain", access)
 
 	run("aLargeEventIsWaitedFor", access) // R4033
 	run("aRowIsAheadOfItsEvents", access) // R4031, R4034

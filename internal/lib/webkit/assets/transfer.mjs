@@ -10,8 +10,9 @@ const patiences = new Map();
  * Sends a request and reads its answer to the end. It throws once nothing has come for too long.
  * No progress is visible before the answer begins, so a retry is more patient.
  * @param {string} url @param {RequestInit} options @param {number} silence in milliseconds
+ * @param {() => void} [onBegin] is called when the answer begins
  */
-export async function transfer(url, options, silence) {
+export async function transfer(url, options, silence, onBegin) {
 	const patience = patiences.get(url) ?? 1;
 	const controller = new AbortController();
 	let timer = 0;
@@ -22,6 +23,7 @@ export async function transfer(url, options, silence) {
 	try {
 		restartTimer();
 		const response = await fetch(url, { ...options, signal: controller.signal });
+		onBegin?.();
 		return { response, body: await readText(response, restartTimer) };
 	} finally {
 		clearTimeout(timer);

@@ -1,8 +1,8 @@
 // Scenarios for reads that fail for a while.
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
-import { problems, tell, until } from "./setup.mjs";
-import { awaitConnection, awaitText, button, card, checkAccessible, newProfile, openTab, scrollBackTo } from "./tab.mjs";
+import { problems, relay, tell, until } from "./setup.mjs";
+import { awaitConnection, awaitText, button, card, checkAccessible, newProfile, openTab, row, scrollBackTo } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
 
@@ -98,6 +98,83 @@ export async function aHoleIsMarkedAndFilled() {
 	await scrollBackTo(page, "Missed.");
 	await until(async () => (await page.locator("#timeline-note").textContent()) === "");
 	excuseRefusals();
+}
+
+/** Returns the replies and the marks, in their order. @param {Page} page */
+const textsOf = (page) => page.locator("#entries :is(.reply .said-text, .hole span)").allTextContents();
+
+export async function aPlainPageIsOnlyAStandIn() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	for (const text of ["Early.", "Between."]) session.emit(replied, { text });
+	await agent.flush();
+
+	// The node lags by one event. It first holds a fresh page back, and then refuses it.
+	const profile = await newProfile();
+	const node = { holds: true, hasCaughtUp: false, plainReads: 0 };
+	await profile.route(/sessions\/events.*last=200/, async (route) => {
+		if (route.request().url().includes("fresh=1")) {
+			await until(() => !node.holds);
+			return node.hasCaughtUp ? route.fallback() : route.fulfill({ status: 503, body: "busy" });
+		}
+		node.plainReads++;
+		const json = await (await route.fetch()).json();
+		json.events.pop();
+		return route.fulfill({ json });
+	});
+	const page = await openTab("token=secret-blue&session=s1", profile);
+	await awaitText(page, "Early.");
+	session.emit(replied, { text: "Live." });
+	await awaitText(page, "Live.");
+	await awaitText(page, "Events may be missing here.");
+	node.holds = false;
+	await awaitText(page, "status 503");
+	assert.deepEqual(await textsOf(page), ["Early.", "Events may be missing here. The events could not be read: status 503. Trying again…", "Live."]);
+	node.hasCaughtUp = true;
+	await page.locator(".hole").waitFor({ state: "detached" });
+	assert.deepEqual(await textsOf(page), ["Early.", "Between.", "Live."]);
+	assert.equal(node.plainReads, 1);
+	excuseRefusals();
+}
+
+export async function pagesAreReadOnceNATSIsBack() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	session.emit(replied, { text: "Before." });
+	await agent.flush();
+	const { page } = await openBehindProxy("");
+	await row(page, "s1").waitFor();
+	tell("stop NATS");
+	await until(async () => !(await fetch(`${relay}/readyz`)).ok);
+
+	// The plain page needs the history too, so both fail.
+	const plain = page.waitForRequest(/last=200&bytes/);
+	await page.evaluate(() => (location.hash = "session=s1&fleet=blue"));
+	await plain;
+	await awaitText(page.locator("#timeline-note"), "Trying again…");
+	const fresh = page.waitForResponse((response) => response.url().includes("fresh=1") && response.ok());
+	tell("start NATS");
+	await fresh;
+	session.emit(replied, { text: "After." });
+	await until(async () => String(await textsOf(page)) === "Before.,After.");
+	assert.equal(await page.locator("#timeline-note").textContent(), "");
+	excuseRefusals();
+}
+
+export async function shedEventsAreReadAgain() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	session.emit(replied, { text: "First." });
+	await agent.flush();
+	const profile = await newProfile();
+	await profile.routeWebSocket(/socket/, (socket) => {
+		socket.connectToServer().onMessage((message) => socket.send(message.includes("Shed.") ? `{"type":"shed","count":1}` : message));
+	});
+	const page = await openTab("token=secret-blue&session=s1", profile);
+	await awaitText(page, "First.");
+	const backlog = ["Shed.", "Kept.", "Shed.", "Last."];
+	for (const text of backlog) session.emit(replied, { text });
+	await until(async () => String(await textsOf(page)) === String(["First.", ...backlog]));
 }
 
 export async function everyReadIsRepeated() {

@@ -1,8 +1,8 @@
 // Scenarios for replies that come in pieces.
 import assert from "node:assert/strict";
-import { connect } from "./agent.mjs";
+import { connect, permission } from "./agent.mjs";
 import { until } from "./setup.mjs";
-import { awaitText, openBoard, scrollBackTo } from "./tab.mjs";
+import { awaitText, card, openBoard, scrollBackTo } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
 
@@ -48,6 +48,53 @@ export async function aStreamedReplyIsOneEntry() {
 	await check("");
 	await page.reload();
 	await check("");
+}
+
+export async function smallScrollsAddUp() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	for (let n = 0; n < 30; n++) session.emit(replied, { text: `Reply ${n}.` });
+	const page = await openBoard("token=secret-blue&session=s1");
+	let index = 0;
+	async function writeLine() {
+		session.emit(delta, { text: `- Line ${index}.\n`, index }, { subject: "m", severity: "debug" });
+		await awaitText(page, `Line ${index++}.`);
+	}
+	const below = () => page.locator("footer").evaluate((end) => end.getBoundingClientRect().top - innerHeight);
+	/** @param {string} when */
+	async function assertFollows(when) {
+		await writeLine();
+		assert((await below()) <= 1, `the page does not follow ${when}`);
+	}
+	await awaitText(page, "Reply 29.");
+	await assertFollows("at first");
+	for (const height of [750, 700, 400, 800]) {
+		await page.setViewportSize({ width: 400, height });
+		await assertFollows(`at a height of ${height}`);
+	}
+
+	let entries = 0;
+	async function addEntry() {
+		session.emit(replied, { text: `Entry ${entries}.` });
+		await awaitText(page, `Entry ${entries++}.`);
+	}
+	const growths = {
+		"a line": writeLine,
+		"an entry": addEntry,
+		"a question": () => card(page, session.ask(permission("make"))).waitFor(),
+	};
+	for (const [name, grow] of Object.entries(growths)) {
+		await page.locator("footer").evaluate((end) => scrollBy(0, end.getBoundingClientRect().top - innerHeight));
+		const start = await page.evaluate(() => scrollY);
+		for (let step = 0; step < 3; step++) {
+			await page.evaluate(() => scrollBy(0, -5));
+			await grow();
+		}
+		assert.equal(Math.round(start - (await page.evaluate(() => scrollY))), 15, `${name} has moved the page`);
+	}
+
+	await page.locator("footer").evaluate((end) => end.scrollIntoView());
+	await assertFollows("once she has scrolled back");
 }
 
 export async function aStreamedReplySaysWhatItLacks() {
