@@ -50,18 +50,18 @@ func (r *Relay) stopAdminRetries() {
 	}
 }
 
-// retryAdmin calls start until it succeeds, or fails in a way that waiting cannot
-// mend. Only the first call is synchronous, so that a slow lookup delays no reload.
+// retryAdmin calls start until it succeeds, unless the first call fails in a way that waiting
+// cannot mend. Only that call is synchronous, so that a slow lookup delays no reload.
 // stop cancels the attempts and waits for them. It may be called repeatedly.
 func retryAdmin(ctx context.Context, log *slog.Logger, start func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	lines := limit.Log{Count: 1, Interval: adminWarnInterval}
-	shouldRetry := func(err error) bool {
+	shouldRetry := func(err error, isFirst bool) bool {
 		if err == nil || ctx.Err() != nil {
 			return false
 		}
-		retrying := addressMayCome(err)
-		if _, due := lines.Allow(time.Now()); due || !retrying {
+		retrying := !isFirst || addressMayCome(err)
+		if _, due := lines.Allow(time.Now()); due {
 			log.Warn("no admin listener", "error", err, "retrying", retrying)
 		}
 		return retrying
@@ -69,7 +69,7 @@ func retryAdmin(ctx context.Context, log *slog.Logger, start func(context.Contex
 
 	first, cancelFirst := context.WithTimeout(ctx, adminStartTime)
 	defer cancelFirst()
-	if !shouldRetry(start(first)) {
+	if !shouldRetry(start(first), true) {
 		return cancel
 	}
 	done := make(chan struct{})
@@ -81,7 +81,7 @@ func retryAdmin(ctx context.Context, log *slog.Logger, start func(context.Contex
 				return
 			case <-time.After(adminRetry):
 			}
-			if !shouldRetry(start(ctx)) {
+			if !shouldRetry(start(ctx), false) {
 				return
 			}
 		}

@@ -41,3 +41,20 @@ func TestAdminListenerWaitsForItsAddress(t *testing.T) {
 	f(&net.DNSError{IsTimeout: true}, true, 3)
 	f(syscall.EACCES, false, 1)
 }
+
+// In a rolling update, a crowd can use up the descriptors while the old relay holds the port.
+func TestAdminListenerOutlastsAPassingErrorOfAnotherKind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		results := []error{syscall.EADDRINUSE, syscall.EMFILE, nil}
+		stop := retryAdmin(t.Context(), slog.New(slog.DiscardHandler), func(context.Context) error {
+			err := results[0]
+			results = results[1:]
+			return err
+		})
+		time.Sleep(time.Minute)
+		stop()
+		if len(results) > 0 {
+			t.Errorf("it has given up before %v", results)
+		}
+	})
+}
