@@ -21,7 +21,7 @@ type spending struct {
 // anyway counts as the zero value, so that it delays nothing else of its sender.
 type spender struct {
 	sender any
-	size   int // 0 for up to 4 events, 1 for up to 32, 2 for up to 256, and so on
+	size   int // 0 for a cost of up to 4 events, 1 for up to 32, 2 for up to 256, and so on
 }
 
 func spenderOf(sub *Submission) spender {
