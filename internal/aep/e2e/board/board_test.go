@@ -181,6 +181,7 @@ func TestBoard(t *testing.T) {
 	run("outputLosesOnlyItsColours", access)            // R3703
 
 	run("aPlainPageIsOnlyAStandIn", access)                                   // R3701
+	run("aPlainPageDoesNotWaitForTheFreshOne", access)                        // R3701
 	run("pagesAreReadOnceNATSIsBack", access, onNATS, "SLUICE_HISTORY=64MiB") // R3701
 	run("shedEventsAreReadAgain", access)
 

@@ -137,6 +137,32 @@ export async function aPlainPageIsOnlyAStandIn() {
 	excuseRefusals();
 }
 
+export async function aPlainPageDoesNotWaitForTheFreshOne() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	for (let n = 0; n < 250; n++) session.emit(replied, { text: `Reply ${n}.` });
+	await agent.flush();
+
+	// While the node is down, a fresh page hangs and a plain one is refused. Then only fresh ones are refused.
+	const profile = await newProfile();
+	const node = { isDown: true };
+	await profile.route(/sessions\/events/, async (route) => {
+		const isFresh = route.request().url().includes("fresh=1");
+		if (isFresh) await until(() => !node.isDown);
+		return isFresh || node.isDown ? route.fulfill({ status: 503, body: "busy" }) : route.fallback();
+	});
+	const page = await openTab("token=secret-blue&session=s1", profile);
+	let hasFreshEnded = false;
+	page.on("requestfailed", () => (hasFreshEnded = true));
+	await awaitText(page, "status 503");
+	assert(!hasFreshEnded, "the failure was shown only after the fresh request had timed out");
+	node.isDown = false;
+	await awaitText(page, "Reply 249.");
+	await page.locator("#earlier").dispatchEvent("click");
+	await page.getByText("Reply 0.").waitFor({ state: "attached" });
+	excuseRefusals();
+}
+
 export async function pagesAreReadOnceNATSIsBack() {
 	const agent = await connect();
 	const session = agent.start("s1");

@@ -53,7 +53,7 @@ export async function aStreamedReplyIsOneEntry() {
 export async function smallScrollsAddUp() {
 	const agent = await connect();
 	const session = agent.start("s1");
-	for (let n = 0; n < 30; n++) session.emit(replied, { text: `Reply ${n}.` });
+	for (let n = 0; n < 30; n++) session.emit(replied, { text: `Reply ${n}. ${"It wraps. ".repeat(20)}` });
 	const page = await openBoard("token=secret-blue&session=s1");
 	let index = 0;
 	async function writeLine() {
@@ -71,6 +71,10 @@ export async function smallScrollsAddUp() {
 	for (const height of [750, 700, 400, 800]) {
 		await page.setViewportSize({ width: 400, height });
 		await assertFollows(`at a height of ${height}`);
+	}
+	for (const size of [{ width: 800, height: 400 }, { width: 400, height: 800 }]) {
+		await page.setViewportSize(size);
+		await assertFollows(`at a width of ${size.width}`);
 	}
 
 	let entries = 0;
@@ -93,8 +97,10 @@ export async function smallScrollsAddUp() {
 		assert.equal(Math.round(start - (await page.evaluate(() => scrollY))), 15, `${name} has moved the page`);
 	}
 
-	await page.locator("footer").evaluate((end) => end.scrollIntoView());
-	await assertFollows("once she has scrolled back");
+	await page.evaluate(() => scrollBy(0, -200));
+	await writeLine();
+	await page.evaluate((pixels) => scrollBy(0, pixels), (await below()) - 30);
+	await assertFollows("once she has scrolled back nearly to the end");
 }
 
 export async function aStreamedReplySaysWhatItLacks() {
