@@ -97,7 +97,7 @@ func (f *follower) take(r *request, it *item, text []byte) error {
 		}
 	case isShed:
 		f.notice(Notice{Kind: Shed, Count: it.n})
-		if r.all && !f.o.Socket { // a socket first reads its backlog; see socketReader.leave
+		if r.all {
 			return errShed
 		}
 	case isClosing:

@@ -156,12 +156,7 @@ func TestSocketNotices(t *testing.T) {
 				t.Errorf("subscribe %d: %s", n, subscribe)
 			}
 			if say(relaytest.Event{ID: "c", Session: "s", Seq: 8}.JSON()); n == 3 {
-				// R424a: the backlog follows, and may have further notices.
-				say(`{"type":"shed","count":12}`, `{"type":"shed","count":3}`)
-				if got := read(); got != `{"type":"unsubscribe","id":"tail"}` {
-					t.Errorf("after shed: %s", got)
-				}
-				say(relaytest.Event{ID: "queued", Session: "other"}.JSON(), `{"type":"unsubscribed","id":"tail"}`)
+				say(`{"type":"shed","count":12}`)
 			}
 			_ = read()
 			return
@@ -188,7 +183,7 @@ func TestSocketNotices(t *testing.T) {
 	r := startFollow(t, Options{
 		Relay: at(t, strings.TrimPrefix(s.URL, "http://")), Socket: true, Filter: `{"agent":"probe"}`, Ceiling: "metadata",
 	}, c)
-	c.awaitEvents(t, 5)
+	c.awaitEvents(t, 4)
 	if err := r.end(t); err != nil {
 		t.Error(err)
 	}
@@ -205,8 +200,6 @@ func TestSocketNotices(t *testing.T) {
 		"# the relay was restarted: any events not yet received from it are lost",
 		"c",
 		"# the relay left out 12 events of severity debug or info: reading is too slow",
-		"# the relay left out 3 events of severity debug or info: reading is too slow",
-		"queued",
 		"d",
 	}
 	if got := c.lines(); !slices.Equal(got, want) {

@@ -122,7 +122,6 @@ type socketReader struct {
 
 	retryMillis int64 // from a closing frame
 	subscribed  bool
-	leaving     bool // see leave
 }
 
 // next reads one message and emits it as a batch.
@@ -181,13 +180,6 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 		it = item{what: isGap, session: m.Session, at: point{m.Earliest.Epoch, m.Earliest.Seq}}
 	case "shed":
 		it = item{what: isShed, n: m.Count}
-		if err := s.leave(ctx); err != nil {
-			return err
-		}
-	case "unsubscribed":
-		if s.leaving {
-			return errShed
-		}
 	case "closing":
 		s.retryMillis = m.RetryMillis
 		it = item{what: isClosing, text: m.Reason}
@@ -214,15 +206,4 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 	}
 	b.add(it)
 	return nil
-}
-
-// leave ends the subscription after a shed frame, if everything is wanted, so that the next
-// connection fetches what was shed. It does not just disconnect: the backlog follows that frame
-// (R424a), and may have events that the relay's buffers no longer hold. The reply comes after them.
-func (s *socketReader) leave(ctx context.Context) error {
-	if !s.req.all || s.leaving {
-		return nil
-	}
-	s.leaving = true
-	return say(ctx, s.wire, []byte(`{"type":"unsubscribe","id":`+subscription+`}`))
 }
