@@ -101,6 +101,16 @@ export async function smallScrollsAddUp() {
 	await writeLine();
 	await page.evaluate((pixels) => scrollBy(0, pixels), (await below()) - 30);
 	await assertFollows("once she has scrolled back nearly to the end");
+
+	// Beyond the page's own width, a wider window moves nothing.
+	for (const width of [1400, 1500]) {
+		await page.setViewportSize({ width, height: 800 });
+		await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+		if (width === 1400) await assertFollows("in a wide window");
+	}
+	await page.evaluate(() => scrollTo(0, 0));
+	await writeLine();
+	assert((await below()) > 100, "a jump after a change of width was undone");
 }
 
 export async function aStreamedReplySaysWhatItLacks() {
