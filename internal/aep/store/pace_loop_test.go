@@ -193,9 +193,10 @@ func TestAPaceLetsTheseThrough(t *testing.T) {
 		"an export":  {token: "a1", rate: 400e3, perRequest: 100, isExport: true},
 	} {
 		inWorlds(t, name, func(w *world) {
-			w.fallBehind(16)
+			w.fallBehind(18)
 			w.publish(100, load{token: "a2", rate: steadyRate / 100})
 			w.publish(1, load{token: "a1", rate: floodRate, perRequest: 1048})
+			w.run(2 * brief) // until then, all wait for the first polls and the first request
 			prompt := w.publish(1, l)
 			w.run(observed)
 			w.wantPrompt(prompt)
