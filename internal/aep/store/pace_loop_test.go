@@ -117,7 +117,7 @@ func TestCrowdsCatchUp(t *testing.T) {
 		"many equal fleets": func(w *world) {
 			fleets := strings.Split("abcdef", "")
 			for _, fleet := range fleets {
-				w.addCrowd(fleet, 5)
+				w.addCrowd(fleet, 24) // a crowd on each loop
 			}
 			w.pause(w.crowd, 5<<20, fleets...)
 			for _, fleet := range fleets {
