@@ -45,6 +45,9 @@ const (
 	// Fewer members must get 1/leastShare as many bytes as the crowd that gets most. A share of
 	// the sum would not do, because none of many equal crowds has one.
 	leastShare = 4
+	// Once they have a pace, 1/lastingShare is enough. Their share swings from turn to turn, and
+	// their publishers would flood in each pause.
+	lastingShare = 16
 	// Each round of probes forgets 1/writtenDecay of the bytes that were written.
 	writtenDecay = 16
 	// maxWeighed is how many entries a probe looks at. It estimates a longer range from those.
@@ -165,7 +168,8 @@ func (p *pacer) probeAll() {
 	}
 	p.others -= p.others / writtenDecay
 	for from, s := range p.samples {
-		p.probe(s, from, s.written >= most/leastShare)
+		isCostly := s.written >= most/leastShare || (s.paces && s.written >= most/lastingShare)
+		p.probe(s, from, isCostly)
 		s.written -= s.written / writtenDecay
 		if len(s.members) == 0 {
 			delete(p.samples, from)

@@ -225,7 +225,7 @@ func TestOnlyACrowdIsWaitedForBesideAMuchLargerOne(t *testing.T) {
 	for _, c := range []struct {
 		few, many int
 		want      bool
-	}{{1, 0, true}, {1, 3, true}, {1, 40, false}, {7, 100, false}, {8, 100, true}} {
+	}{{1, 0, true}, {1, 3, true}, {1, 10, false}, {7, 100, false}, {8, 100, true}} {
 		f := newFallen(t, c.few, queuesAll)
 		large := &fallen{Engine: f.Engine, t: t}
 		large.join(c.many, fanout.Plan{})
@@ -233,6 +233,21 @@ func TestOnlyACrowdIsWaitedForBesideAMuchLargerOne(t *testing.T) {
 		f.read(f.Conns, 5, 0, 5)
 		if f.isPaced != c.want || large.isPaced != (c.many > 0) {
 			t.Errorf("%+v: paced are %v and %v", c, f.isPaced, large.isPaced)
+		}
+	}
+}
+
+// Covers FANOUT-11.
+func TestAPaceOutlastsASwingOfItsShare(t *testing.T) {
+	for many, want := range map[int]bool{10: true, 40: false} {
+		f := newFallen(t, 1, queuesAll)
+		large := &fallen{Engine: f.Engine, t: t}
+		large.join(many, fanout.Plan{})
+		f.publish(2000, 0, "s")
+		f.read(f.Conns[:1], 3, 0, 5)
+		f.read(f.Conns, 10, 0, 5)
+		if f.calls == 0 || f.isPaced != want {
+			t.Errorf("beside %d: paced is %v, after %d calls", many, f.isPaced, f.calls)
 		}
 	}
 }

@@ -112,18 +112,22 @@ func TestCrowdsCatchUp(t *testing.T) {
 			w.publish(count, l)
 		}
 	}
-	for name, begin := range map[string]func(*world){
-		"one crowd": oneCrowd,
-		"many equal fleets": func(w *world) {
+	equalFleets := func(subscribers int) func(*world) {
+		return func(w *world) {
 			fleets := strings.Split("abcdef", "")
 			for _, fleet := range fleets {
-				w.addCrowd(fleet, 24) // a crowd on each loop
+				w.addCrowd(fleet, subscribers)
 			}
 			w.pause(w.crowd, 5<<20, fleets...)
 			for _, fleet := range fleets {
 				w.publish(1, load{token: fleet + "1", rate: steadyRate})
 			}
-		},
+		}
+	}
+	for name, begin := range map[string]func(*world){
+		"one crowd":          oneCrowd,
+		"many equal fleets":  equalFleets(24),
+		"many small fleets":  equalFleets(5),
 		"sockets that flood": beside(4, load{token: "a1", rate: floodRate}),
 		"batches":            beside(4, load{token: "a1", rate: floodRate, perRequest: 100}),
 		"requests of 4 MiB":  beside(1, load{token: "a1", rate: floodRate, perRequest: 1048}),
@@ -198,7 +202,11 @@ func TestAPaceLetsTheseThrough(t *testing.T) {
 			w.publish(1, load{token: "a1", rate: floodRate, perRequest: 1048})
 			w.run(2 * brief) // until then, all wait for the first polls and the first request
 			prompt := w.publish(1, l)
+			held := w.timesHeld("a")
 			w.run(observed)
+			if w.timesHeld("a") == held {
+				w.t.Error("nobody else was held meanwhile")
+			}
 			w.wantPrompt(prompt)
 		})
 	}
