@@ -67,11 +67,11 @@ const (
 //
 // But on a loop that others keep busy, even a slow peer's socket stands empty, and slowing its own
 // publishers would not help it. So unserved members count only if they are a crowd, or get a real
-// part of what the loop writes to all who are behind.
+// part of what the loop writes to the largest crowd.
 //
 // A sample of each source's members is enough, because they take turns. Members enter it when they
-// are served, and the probes alone remove them. So those that have stalled cost nothing, and no
-// other code has a count to keep. Owned by the loop.
+// are served, and the probes alone remove them. So those that have stalled cost nothing, and
+// other code only reports the bytes of each turn. Owned by the loop.
 type pacer struct {
 	// Immutable after construction.
 	lp  *loop.Loop
