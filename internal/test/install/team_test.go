@@ -32,6 +32,7 @@ const (
 
 // recentReleases are the previous release and those back to 1.3.0.
 var recentReleases = []struct{ version, commit string }{
+	{"1.10.0", released.V1100},
 	{"1.9.0", released.V190},
 	{"1.8.0", released.V180},
 	{"1.7.0", released.V170},

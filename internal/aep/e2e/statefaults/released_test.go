@@ -26,13 +26,18 @@ var releases = []struct {
 	{commit: released.V160, modern: true, alike: true, isSlow: true},
 	{commit: released.V170, modern: true, alike: true, isSlow: true},
 	{commit: released.V180, modern: true, alike: true, isSlow: true},
-	{commit: released.V190, modern: true, alike: true},
+	{commit: released.V190, modern: true, alike: true, isSlow: true},
+	{commit: released.V1100, modern: true, alike: true},
 }
 
 // fromRecentReleases runs a test with the previous release's program. The slow tests repeat it
 // with those back to 1.3.0.
 func fromRecentReleases(t *testing.T, test func(t *testing.T, older string)) {
-	for i, commit := range []string{released.V190, released.V180, released.V170, released.V160, released.V150, released.V140, released.V130} {
+	commits := []string{
+		released.V1100, released.V190, released.V180, released.V170,
+		released.V160, released.V150, released.V140, released.V130,
+	}
+	for i, commit := range commits {
 		t.Run(commit[:7], func(t *testing.T) {
 			if i > 0 {
 				slow.Only(t)
