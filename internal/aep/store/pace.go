@@ -102,7 +102,8 @@ func (s *Store) holdForPace(sub Submission) bool {
 	s.paces.mu.Lock()
 	defer s.paces.mu.Unlock()
 	p := s.paces.byFleet[sub.Fleet]
-	if p == nil {
+	// In a shutdown, a socket has only 2 s for all that it has sent (R2401).
+	if p == nil || s.IsShut() {
 		return false
 	}
 	before, spent := p.spending.add(&sub)

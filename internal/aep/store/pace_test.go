@@ -61,6 +61,19 @@ func TestAPacedFleetPublishesHalfOfWhatItsSubscribersPass(t *testing.T) {
 	})
 }
 
+// Covers R425 and R2401.
+func TestAPaceHoldsNothingOnceTheRelayStops(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		blue, flood := pacedFlood(r)
+		defer r.Settle()
+		defer blue.EndPace()
+		r.Surface.SealRequests()
+		blue.Pace(0)
+		r.Elapse(moment)
+		aeptest.WantInOrder(t, flood.Answers(), "pong")
+	})
+}
+
 // Covers R425 and R1802.
 func TestAPaceDelaysOnlyTheBusySendersOfItsFleet(t *testing.T) {
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
