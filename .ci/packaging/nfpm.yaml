@@ -22,6 +22,10 @@ contents:
     dst: /etc/sluice/sluice.env
     type: config|noreplace
     file_info: { mode: 0640 }
+    packager: rpm
+  # If both the operator and a release have changed a conffile, dpkg stops to ask.
+  # So the .deb has only a template, which postinstall copies.
+  - { src: docs/deploy/sluice.env, dst: /usr/share/sluice/sluice.env, packager: deb }
   - { src: docs/deploy/access.toml, dst: /etc/sluice/access.toml.example }
   - { src: LICENSE, dst: /usr/share/doc/sluice/copyright }
   - { src: "{README.md,CHANGELOG.md,LICENSE,NOTICE,THIRD_PARTY_LICENSES}", dst: /usr/share/doc/sluice/ }

@@ -118,6 +118,8 @@ func checkDeb(t *testing.T, file, version string) {
 	contains(t, sh(t, root, "cat usr/lib/systemd/system/sluice.service"), "\nExecStart=/usr/bin/sluice serve\n")
 	group := sh(t, root, "grep ^sluice: etc/passwd | cut -d: -f4")
 	contains(t, sh(t, root, "stat -c '%a %u:%g' etc/sluice/tokens"), "640 0:"+group)
+	contains(t, sh(t, root, "stat -c '%a %u:%g' etc/sluice/sluice.env"), "640 0:0")
+	contains(t, sh(t, root, "cat etc/sluice/sluice.env"), "\nSLUICE_TRUSTED_PROXIES=")
 	checkProgram(t, filepath.Join(root, "usr/bin/sluice"), version, "AEP_TOKEN_FILE="+filepath.Join(root, "etc/sluice/tokens"),
 		"SLUICE_ACCESS="+filepath.Join(root, "etc/sluice/access.toml.example"))
 
@@ -126,6 +128,9 @@ func checkDeb(t *testing.T, file, version string) {
 	if after := sh(t, root, "cat etc/sluice/*"); after != before {
 		t.Errorf("reinstalling changed the settings or the token:\n%s", after)
 	}
+
+	sh(t, root, "mv etc/sluice/sluice.env .; "+dpkg+`-i "$file.deb"; test ! -e etc/sluice/sluice.env`, file)
+	sh(t, root, "mv sluice.env etc/sluice")
 
 	sh(t, root, "mkdir var/lib/sluice; touch var/lib/sluice/data; "+dpkg+"--purge sluice")
 	if left := sh(t, root, "find . -type f -path '*sluice*'"); left != "./var/lib/sluice/data" {

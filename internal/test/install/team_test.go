@@ -51,6 +51,9 @@ const (
 	// pebbleDropIn chooses the authority, so that the pages' commands run unchanged.
 	pebbleDropIn = "/etc/systemd/system/sluice.service.d/pebble.conf"
 
+	// editSettings must not make a later upgrade stop to ask.
+	editSettings = "sudo tee -a /etc/sluice/sluice.env <<<SLUICE_HISTORY_AGE=48h"
+
 	// asOperator are the flags of a command that uses the operator's token.
 	asOperator = " --token-file /etc/sluice/tokens --url " + relayURL
 )
@@ -103,7 +106,7 @@ func TestTeamFromThePackage(t *testing.T) {
 		steps := manual.ExampleUnder(t, teamPage, "Set up the server", "sh").Text
 		s.followSteps(operator, strings.ReplaceAll(steps, " --owners", "")) // which 1.0.0 lacks
 		s.publish("before")
-		s.run(operator, "sudo tee -a /etc/sluice/sluice.env <<<SLUICE_HISTORY_AGE=48h")
+		s.run(operator, editSettings)
 		const files = "sudo cat /etc/sluice/{sluice.env,team.env,tokens,access.toml}"
 		before := s.run(operator, files)
 
@@ -137,12 +140,14 @@ func TestTeamFromThePackage(t *testing.T) {
 			s := newServer(t, authority, recentDist)
 			s.follow(operator, teamPage, "Set up the server")
 			s.publish("before")
+			s.run(operator, editSettings)
 			s.follow(operator, upgradePage, "Back up first")
 			s.download(dist)
 			contains(t, s.follow(operator, upgradePage, "Upgrade the relay"), "1 upgraded")
 			s.serves("before")
 			s.run(operator, "sudo sluice doctor --quick --service")
 			s.goBack(recentDist, dist)
+			s.run(operator, "sudo grep =48h /etc/sluice/sluice.env")
 		})
 	}
 
