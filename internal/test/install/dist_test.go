@@ -136,4 +136,7 @@ func checkDeb(t *testing.T, file, version string) {
 	if left := sh(t, root, "find . -type f -path '*sluice*'"); left != "./var/lib/sluice/data" {
 		t.Errorf("a purge left %q, want only the data", left)
 	}
+
+	sh(t, root, "mkdir -p etc/sluice; ln -s not-mounted-yet etc/sluice/sluice.env")
+	sh(t, root, dpkg+`-i "$file.deb"; test -L etc/sluice/sluice.env`, file)
 }

@@ -151,6 +151,21 @@ func TestTeamFromThePackage(t *testing.T) {
 		})
 	}
 
+	t.Run("back from a first installation", func(t *testing.T) {
+		previous := recentReleases[0].commit
+		previousDist := os.Getenv(recentDistPrefix + previous)
+		if previousDist == "" {
+			t.Skipf("this clone lacks the commit %s: run git fetch --unshallow", previous)
+		}
+		s := newServer(t, authority, dist)
+		s.follow(operator, teamPage, "Set up the server")
+		s.publish("before")
+		s.run(operator, editSettings)
+		s.follow(operator, upgradePage, "Back up first")
+		s.goBack(previousDist, dist)
+		s.run(operator, "sudo grep =48h /etc/sluice/sluice.env")
+	})
+
 	t.Run("own certificate and a socket that is not enabled", func(t *testing.T) {
 		s := newServer(t, authority, cmp.Or(firstDist, dist))
 		s.run(operator, "sudo rm "+pebbleDropIn) // the relay refuses an authority without a domain
