@@ -263,6 +263,13 @@ func (t *ReportedIDs) Load(clock uint64, runs map[uint64][]byte) error {
 			t.addLocked(keys[i])
 		}
 	}
-	t.clock, t.unsaved = clock, map[uint64]struct{}{}
+	// The last run may lack keys, as after a salvage. Zeros stand in for them, so that a later
+	// key's index in its run still gives its clock.
+	last := clock / runIDs
+	t.clock = last*runIDs + uint64(len(t.runs[last]))
+	for t.clock < clock {
+		t.addLocked(0)
+	}
+	t.unsaved = map[uint64]struct{}{}
 	return nil
 }
