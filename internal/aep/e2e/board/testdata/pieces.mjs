@@ -60,6 +60,7 @@ export async function smallScrollsAddUp() {
 		session.emit(delta, { text: `- Line ${index}.\n`, index }, { subject: "m", severity: "debug" });
 		await awaitText(page, `Line ${index++}.`);
 	}
+	const awaitFrame = () => page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
 	const below = () => page.locator("footer").evaluate((end) => end.getBoundingClientRect().top - innerHeight);
 	/** @param {string} when */
 	async function assertFollows(when) {
@@ -89,6 +90,7 @@ export async function smallScrollsAddUp() {
 	};
 	for (const [name, grow] of Object.entries(growths)) {
 		await page.locator("footer").evaluate((end) => scrollBy(0, end.getBoundingClientRect().top - innerHeight));
+		await awaitFrame(); // or this scroll and the next are one, which ends near the end
 		const start = await page.evaluate(() => scrollY);
 		for (let step = 0; step < 3; step++) {
 			await page.evaluate(() => scrollBy(0, -5));
@@ -105,7 +107,7 @@ export async function smallScrollsAddUp() {
 	// Beyond the page's own width, a wider window moves nothing.
 	for (const width of [1400, 1500]) {
 		await page.setViewportSize({ width, height: 800 });
-		await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+		await awaitFrame();
 		if (width === 1400) await assertFollows("in a wide window");
 	}
 	await page.evaluate(() => scrollTo(0, 0));
