@@ -217,5 +217,5 @@ try {
 	assert.deepEqual(problems, []);
 	tell("the whole day");
 } catch (error) {
-	tell([/** @type {Error} */ (error).stack, ...problems, ...(await describeTabs())].join("\n"));
+	tell([...(await describeTabs()), ...problems, /** @type {Error} */ (error).stack].join("\n"));
 }

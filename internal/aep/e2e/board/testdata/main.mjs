@@ -35,7 +35,8 @@ try {
 	await closeTabs();
 	tell("passed");
 } catch (error) {
-	const report = [/** @type {Error} */ (error).stack, ...problems, ...(await describeTabs())];
+	// The cause comes last, because CI's summary keeps only the end of a long message.
+	const report = [...(await describeTabs()), ...problems, /** @type {Error} */ (error).stack];
 	await closeTabs();
 	tell(report.join("\n"));
 }
