@@ -20,6 +20,8 @@ const (
 	// connection each, with one chunk in transit at a time. Some networks cut
 	// a connection after a number of bytes or seconds.
 	cautiousRequests = 32
+	// wholeLine is how many requests for chunks the two windows admit at most.
+	wholeLine = 2 * maxTransfers
 	// maxAttempts bounds the attempts of a call. Each connection that was in use
 	// during the first one may fail once more.
 	maxAttempts = maxTransfers + 3
@@ -105,13 +107,16 @@ func (r *remote) attemptInTurn(ctx context.Context, q request) (body []byte, err
 // attempt makes a request once, and marks its error if it was interrupted.
 func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	cautious := r.cautious.Add(-1) >= 0
-	if cautious && q.isChunk() {
-		select {
-		case r.chunkTurn <- struct{}{}:
-			defer func() { <-r.chunkTurn }()
-		case <-ctx.Done():
+	if q.isChunk() {
+		// A cautious request is not repeated, so it waits until it has the line to itself.
+		share := int64(1)
+		if cautious {
+			share = wholeLine
+		}
+		if r.line.Acquire(ctx, share) != nil {
 			return nil, context.Cause(ctx)
 		}
+		defer r.line.Release(share)
 	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)

@@ -256,3 +256,20 @@ func TestChunksOverBadLine(t *testing.T) {
 		}
 	}
 }
+
+// The line carries one chunk before it is cut, but not two. The third download
+// begins just before the others are cut, so it is in transit when they try again.
+// Covers D42.
+func TestRetriedChunkHasTheLineToItself(t *testing.T) {
+	onLine(t, "cut after time", badLines()["cut after time"], func(t *testing.T, n *badLine, _ *link, r *remote) {
+		delays := []time.Duration{0, 0, n.cutTime - time.Second}
+		err := inParallel(t.Context(), len(delays), func(ctx context.Context, i int) error {
+			time.Sleep(delays[i])
+			_, err := r.getBlob(ctx, "hash", maxSealedBytes)
+			return err
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
