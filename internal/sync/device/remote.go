@@ -15,8 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -39,11 +37,12 @@ const (
 // may use it.
 type peer struct {
 	// Immutable after construction.
-	relay *client.Relay
-	http  *http.Client
-	line  *semaphore.Weighted // shared by requests for chunks; a cautious one takes all of it
+	relay     *client.Relay
+	http      *http.Client
+	chunkTurn chan struct{} // held during a cautious request for a chunk
 
 	// Atomic.
+	chunks                traffic
 	cautious              atomic.Int64 // how many of cautiousRequests are left, if above 0
 	pullEvents, pushBytes batchSize
 	uplink                uplink
@@ -73,7 +72,7 @@ func (d *Device) remote(address string, id *synccrypt.Identity) (*remote, error)
 		}
 		relay.Trust(d.o.Roots)
 		relay.HTTP.Transport.(*http.Transport).MaxIdleConnsPerHost = maxTransfers + keptConnections
-		p = &peer{relay: relay, line: semaphore.NewWeighted(wholeLine), http: &http.Client{
+		p = &peer{relay: relay, chunkTurn: make(chan struct{}, 1), http: &http.Client{
 			Transport: relay.HTTP.Transport,
 			// The token must not follow a redirect to another host.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

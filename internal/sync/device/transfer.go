@@ -20,8 +20,6 @@ const (
 	// connection each, with one chunk in transit at a time. Some networks cut
 	// a connection after a number of bytes or seconds.
 	cautiousRequests = 32
-	// wholeLine is how many requests for chunks the two windows admit at most.
-	wholeLine = 2 * maxTransfers
 	// maxAttempts bounds the attempts of a call. Each connection that was in use
 	// during the first one may fail once more.
 	maxAttempts = maxTransfers + 3
@@ -107,19 +105,21 @@ func (r *remote) attemptInTurn(ctx context.Context, q request) (body []byte, err
 // attempt makes a request once, and marks its error if it was interrupted.
 func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	cautious := r.cautious.Add(-1) >= 0
-	if q.isChunk() {
-		// A cautious request is not repeated, so it waits until it has the line to itself.
-		share := int64(1)
-		if cautious {
-			share = wholeLine
-		}
-		if r.line.Acquire(ctx, share) != nil {
+	if cautious && q.isChunk() {
+		select {
+		case r.chunkTurn <- struct{}{}:
+			defer func() { <-r.chunkTurn }()
+		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
-		defer r.line.Release(share)
 	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
+	}
+	var shared func() bool
+	if q.isChunk() {
+		shared = r.chunks.begin()
+		defer r.chunks.end()
 	}
 	var connected, greeted, reused atomic.Bool
 	var sent atomic.Pointer[time.Time]
@@ -147,8 +147,24 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	if answered(err) && !timedOut(err, time.Since(began)) {
 		return body, err
 	}
-	return body, &interruptedError{err, reused.Load() || (!cautious && q.isChunk())}
+	// A cautious chunk may have shared the line too. It does not wait for those
+	// that began before the cut, because one of them may hang for minutes.
+	competed := q.isChunk() && (!cautious || shared() && !errors.Is(err, errSilent))
+	return body, &interruptedError{err, reused.Load() || competed}
 }
+
+// traffic counts requests, to tell which of them overlap. Any goroutine may use it.
+type traffic struct{ begun, ended atomic.Int64 }
+
+// begin counts a request until end. Until then, shared reports whether another
+// has been in transit beside it.
+func (t *traffic) begin() (shared func() bool) {
+	endedBefore := t.ended.Load()
+	t.begun.Add(1)
+	return func() bool { return t.begun.Load()-endedBefore > 1 }
+}
+
+func (t *traffic) end() { t.ended.Add(1) }
 
 // isChunk reports whether the request looks up, uploads or downloads a chunk.
 func (q request) isChunk() bool { return q.window != nil }

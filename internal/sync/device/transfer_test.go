@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"slices"
@@ -260,7 +261,7 @@ func TestChunksOverBadLine(t *testing.T) {
 // The line carries one chunk before it is cut, but not two. The third download
 // begins just before the others are cut, so it is in transit when they try again.
 // Covers D42.
-func TestRetriedChunkHasTheLineToItself(t *testing.T) {
+func TestChunkThatSharedTheLineIsRepeated(t *testing.T) {
 	onLine(t, "cut after time", badLines()["cut after time"], func(t *testing.T, n *badLine, _ *link, r *remote) {
 		delays := []time.Duration{0, 0, n.cutTime - time.Second}
 		err := inParallel(t.Context(), len(delays), func(ctx context.Context, i int) error {
@@ -270,6 +271,64 @@ func TestRetriedChunkHasTheLineToItself(t *testing.T) {
 		})
 		if err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// An upload's connection goes silent, and then a download is cut once.
+// Covers D42.
+func TestSilentUploadDelaysNoRetry(t *testing.T) {
+	onLine(t, "fast", &badLine{rate: 1 << 20}, func(t *testing.T, _ *badLine, _ *link, r *remote) {
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		transport := r.http.Transport.(*http.Transport)
+		dial := transport.DialContext
+		readBeforeCut := make(chan int64, 2)
+		readBeforeCut <- math.MaxInt64
+		readBeforeCut <- 1
+		close(readBeforeCut)
+		transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			count, bad := <-readBeforeCut
+			if !bad {
+				return dial(ctx, network, address)
+			}
+			near, far := net.Pipe()
+			wg.Go(func() {
+				_, _ = io.CopyN(io.Discard, far, count)
+				_ = far.Close()
+			})
+			return near, nil
+		}
+		wg.Go(func() {
+			if err := r.putBlob(t.Context(), t.Context(), "hash", make([]byte, maxSealedBytes)); err != nil {
+				t.Error(err)
+			}
+		})
+		synctest.Wait()
+
+		began := time.Now()
+		_, err := r.getBlob(t.Context(), "hash", maxSealedBytes)
+		if took := time.Since(began); err != nil || took > time.Second {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
+
+// Covers D42.
+func TestSilentRelayFailsChunksAfterTwoTimeouts(t *testing.T) {
+	onLine(t, "silent", &badLine{}, func(t *testing.T, _ *badLine, _ *link, r *remote) {
+		r.http.Transport.(*http.Transport).DialContext = func(context.Context, string, string) (net.Conn, error) {
+			near, _ := net.Pipe()
+			return near, nil
+		}
+		began := time.Now()
+		err := inParallel(t.Context(), poolPlaces, func(ctx context.Context, i int) error {
+			time.Sleep(time.Duration(i) * time.Second)
+			_, err := r.getBlob(ctx, "hash", maxSealedBytes)
+			return err
+		})
+		if took := time.Since(began); !strings.Contains(fmt.Sprint(err), "no response within") || took > 2*shortTime {
+			t.Errorf("after %v: %v", took, err)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package device
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -20,6 +21,7 @@ const (
 )
 
 var (
+	errSilent  = errors.New("timeout: no response")
 	errStalled = fmt.Errorf("timeout: the response is slower than %d bytes in %v (fixed limit)", progressBytes, progressTime)
 	errEndless = fmt.Errorf("timeout: the request took longer than %v (fixed limit)", maxRequestTime)
 )
@@ -41,7 +43,7 @@ type watchdog struct {
 // newWatchdog returns a watchdog that waits for a response to begin. The caller
 // stops its timer.
 func newWatchdog(timeout time.Duration, cancel context.CancelCauseFunc) *watchdog {
-	w := &watchdog{timeout: timeout, cause: fmt.Errorf("timeout: no response within %v (fixed limit)", timeout)}
+	w := &watchdog{timeout: timeout, cause: fmt.Errorf("%w within %v (fixed limit)", errSilent, timeout)}
 	w.timer = time.AfterFunc(timeout, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
