@@ -42,7 +42,7 @@ type peer struct {
 	chunkTurn chan struct{} // held during a cautious request for a chunk
 
 	// Atomic.
-	chunks                traffic
+	chunksEnded           atomic.Int64 // requests for chunks that have ended
 	cautious              atomic.Int64 // how many of cautiousRequests are left, if above 0
 	pullEvents, pushBytes batchSize
 	uplink                uplink

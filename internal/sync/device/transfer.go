@@ -116,10 +116,9 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	var shared func() bool
+	endedBefore := r.chunksEnded.Load()
 	if q.isChunk() {
-		shared = r.chunks.begin()
-		defer r.chunks.end()
+		defer r.chunksEnded.Add(1)
 	}
 	var connected, greeted, reused atomic.Bool
 	var sent atomic.Pointer[time.Time]
@@ -147,24 +146,11 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	if answered(err) && !timedOut(err, time.Since(began)) {
 		return body, err
 	}
-	// A cautious chunk may have shared the line too. It does not wait for those
-	// that began before the cut, because one of them may hang for minutes.
-	competed := q.isChunk() && (!cautious || shared() && !errors.Is(err, errSilent))
-	return body, &interruptedError{err, reused.Load() || competed}
+	// A cautious chunk may have shared the line with one that began before the cut.
+	// That one may hang for minutes, so it counts only if it has ended meanwhile.
+	shared := r.chunksEnded.Load() > endedBefore && !errors.Is(err, errSilent)
+	return body, &interruptedError{err, reused.Load() || q.isChunk() && (!cautious || shared)}
 }
-
-// traffic counts requests, to tell which of them overlap. Any goroutine may use it.
-type traffic struct{ begun, ended atomic.Int64 }
-
-// begin counts a request until end. Until then, shared reports whether another
-// has been in transit beside it.
-func (t *traffic) begin() (shared func() bool) {
-	endedBefore := t.ended.Load()
-	t.begun.Add(1)
-	return func() bool { return t.begun.Load()-endedBefore > 1 }
-}
-
-func (t *traffic) end() { t.ended.Add(1) }
 
 // isChunk reports whether the request looks up, uploads or downloads a chunk.
 func (q request) isChunk() bool { return q.window != nil }

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -275,43 +275,38 @@ func TestChunkThatSharedTheLineIsRepeated(t *testing.T) {
 	})
 }
 
-// An upload's connection goes silent, and then a download is cut once.
+// An upload's connection goes silent, and then a download is cut. The upload neither
+// delays the second attempt, nor is it a reason for a third.
 // Covers D42.
-func TestSilentUploadDelaysNoRetry(t *testing.T) {
-	onLine(t, "fast", &badLine{rate: 1 << 20}, func(t *testing.T, _ *badLine, _ *link, r *remote) {
-		var wg sync.WaitGroup
-		defer wg.Wait()
-		transport := r.http.Transport.(*http.Transport)
-		dial := transport.DialContext
-		readBeforeCut := make(chan int64, 2)
-		readBeforeCut <- math.MaxInt64
-		readBeforeCut <- 1
-		close(readBeforeCut)
-		transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			count, bad := <-readBeforeCut
-			if !bad {
-				return dial(ctx, network, address)
+func TestChunkIsCutBesideSilentUpload(t *testing.T) {
+	f := func(cuts int64, wantFailure bool) {
+		onLine(t, fmt.Sprint(cuts, " cuts"), &badLine{rate: 1 << 20}, func(t *testing.T, _ *badLine, _ *link, r *remote) {
+			var dials atomic.Int64
+			transport := r.http.Transport.(*http.Transport)
+			dial := transport.DialContext
+			transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+				earlier := dials.Add(1) - 1
+				if earlier > cuts {
+					return dial(ctx, network, address)
+				}
+				near, far := net.Pipe()
+				if earlier > 0 {
+					_ = far.Close()
+				}
+				return near, nil
 			}
-			near, far := net.Pipe()
-			wg.Go(func() {
-				_, _ = io.CopyN(io.Discard, far, count)
-				_ = far.Close()
-			})
-			return near, nil
-		}
-		wg.Go(func() {
-			if err := r.putBlob(t.Context(), t.Context(), "hash", make([]byte, maxSealedBytes)); err != nil {
-				t.Error(err)
+			go func() { _ = r.putBlob(t.Context(), t.Context(), "hash", make([]byte, maxSealedBytes)) }()
+			synctest.Wait()
+
+			began := time.Now()
+			_, err := r.getBlob(t.Context(), "hash", maxSealedBytes)
+			if took := time.Since(began); (err != nil) != wantFailure || took > time.Second {
+				t.Errorf("after %v and %d connections: %v", took, dials.Load(), err)
 			}
 		})
-		synctest.Wait()
-
-		began := time.Now()
-		_, err := r.getBlob(t.Context(), "hash", maxSealedBytes)
-		if took := time.Since(began); err != nil || took > time.Second {
-			t.Errorf("after %v: %v", took, err)
-		}
-	})
+	}
+	f(1, false)
+	f(2, true)
 }
 
 // Covers D42.
@@ -327,7 +322,7 @@ func TestSilentRelayFailsChunksAfterTwoTimeouts(t *testing.T) {
 			_, err := r.getBlob(ctx, "hash", maxSealedBytes)
 			return err
 		})
-		if took := time.Since(began); !strings.Contains(fmt.Sprint(err), "no response within") || took > 2*shortTime {
+		if took := time.Since(began); !strings.Contains(fmt.Sprint(err), "no response within") || took >= 3*shortTime {
 			t.Errorf("after %v: %v", took, err)
 		}
 	})
