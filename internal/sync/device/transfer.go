@@ -148,6 +148,7 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	}
 	// A cautious chunk may have shared the line with one that began before the cut.
 	// That one may hang for minutes, so it counts only if it has ended meanwhile.
+	// After silence, another attempt would mostly delay the error.
 	shared := r.chunksEnded.Load() > endedBefore && !errors.Is(err, errSilent)
 	return body, &interruptedError{err, reused.Load() || q.isChunk() && (!cautious || shared)}
 }
