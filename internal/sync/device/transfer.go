@@ -150,7 +150,8 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	// That one may hang for minutes, so it counts only if it has ended meanwhile.
 	// After silence, another attempt would mostly delay the error.
 	shared := r.chunksEnded.Load() > endedBefore && !errors.Is(err, errSilent)
-	return body, &interruptedError{err, reused.Load() || q.isChunk() && (!cautious || shared)}
+	competed := q.isChunk() && (!cautious || shared)
+	return body, &interruptedError{err, reused.Load() || competed}
 }
 
 // isChunk reports whether the request looks up, uploads or downloads a chunk.
