@@ -46,6 +46,11 @@ func hasIPAddress(server string) bool {
 
 // noteTLSName keeps the name for which the connected server's certificate was checked, if any.
 func (c *client) noteTLSName() {
+	// In nats.go 1.56, TLSConnectionState reads the client's status without its lock. That is
+	// harmless, but the race detector would fail a test that closes a client as it reconnects.
+	if !c.TLSRequired() && !c.Opts.Secure {
+		return
+	}
 	if state, err := c.TLSConnectionState(); err == nil && state.ServerName != "" {
 		c.tlsName.Store(&state.ServerName)
 	}
