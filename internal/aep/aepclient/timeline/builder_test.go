@@ -3,12 +3,15 @@ package timeline
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client/input"
 )
 
 // event returns the text of an event at a position of session s.
@@ -172,10 +175,16 @@ func FuzzAdd(f *testing.F) {
 	}
 	f.Add([]byte(event("tool.completed", 1, 2, `,"run":"r","data":{"tool":[],"duration_ms":1e99}`) + "\n" +
 		event("run.finished", 1, 2, `,"run":"r","data":{"duration_ms":-1}`)))
+	f.Add([]byte("{\x00}\x00")) // UTF-16
+	f.Add([]byte("[{}"))
+	f.Add([]byte("\x1f\x8b")) // gzip, cut short
 	f.Fuzz(func(t *testing.T, text []byte) {
+		gzipped := bytes.HasPrefix(text, []byte("\x1f\x8b")) // damaged gzip is a read error
 		for _, session := range append(sessionsOf(text), "") {
 			b := New(session)
-			if _, err := b.Read(bytes.NewReader(text)); err != nil {
+			_, err := b.Read(bytes.NewReader(text))
+			_, refused := errors.AsType[*input.FormatError](err)
+			if err != nil && !refused && !gzipped {
 				t.Fatal(err)
 			}
 			tl := b.Timeline()

@@ -235,7 +235,11 @@ func FuzzCheck(f *testing.F) {
 	f.Add([]byte("{\n\"aep\":\"0.1\"\n}"))
 	f.Add([]byte("[\n{}\n]\nx"))
 	f.Add([]byte("{\n]{"))
+	f.Add([]byte("{\x00}\x00")) // UTF-16
+	f.Add([]byte("[{}"))
+	f.Add([]byte("\x1f\x8b")) // gzip, cut short
 	f.Fuzz(func(t *testing.T, text []byte) {
+		gzipped := bytes.HasPrefix(text, []byte("\x1f\x8b")) // damaged gzip is a read error
 		for _, limit := range []int{1, 20, 1 << 20} {
 			last := int64(0)
 			c := New(Options{MaxBytes: limit}, func(p Problem) {
@@ -244,7 +248,8 @@ func FuzzCheck(f *testing.F) {
 				}
 				last = p.Line
 			})
-			if err := c.Check("f", bytes.NewReader(text)); err != nil {
+			err := c.Check("f", bytes.NewReader(text))
+			if err != nil && !gzipped {
 				t.Fatal(err)
 			}
 			lines := int64(0)
