@@ -164,7 +164,7 @@ func TestAnnouncedGap(t *testing.T) {
 	}
 }
 
-// Nothing in a text makes the package fail, and what it makes is JSON.
+// Read fails only on a format error or on gzip, and the timeline is always valid JSON.
 func FuzzAdd(f *testing.F) {
 	events, err := os.ReadFile("testdata/sessions.jsonl")
 	if err != nil {
