@@ -24,6 +24,19 @@ func byKey(items []history.Item) map[history.ItemKey][]byte {
 	return m
 }
 
+// erasuresFirst orders items as a save does, because an erasure cancels the items before it.
+func erasuresFirst(items []history.Item) []history.Item {
+	var erasures, others []history.Item
+	for _, item := range items {
+		if item.Kind == history.ItemErasure {
+			erasures = append(erasures, item)
+		} else {
+			others = append(others, item)
+		}
+	}
+	return append(erasures, others...)
+}
+
 // R1620
 func FuzzChain(f *testing.F) {
 	some, _ := appendBlocks(nil, []history.Item{item("a", []byte("one")), item("b", []byte{}), item("c", nil)})
@@ -31,6 +44,8 @@ func FuzzChain(f *testing.F) {
 	sealed, _ := link{Last: true}.seal(blocks)
 	f.Add(blocks)
 	f.Add(sealed)
+	erased, _ := appendBlocks(nil, []history.Item{history.Erasure{}.Item("f\x00"), item("a", []byte("one"))})
+	f.Add(erased[0])
 	f.Add([]byte("\x04\x01f\x01a\x01\x01x"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		m := message{messageID: messageID{number: 9}, header: nats.Header{headerKind: {kindCheckpoint}}, data: data}
@@ -46,7 +61,7 @@ func FuzzChain(f *testing.F) {
 				}
 				continue
 			}
-			again, _ := appendBlocks(nil, items)
+			again, _ := appendBlocks(nil, erasuresFirst(items))
 			if got, err := decodeBlocks(again); err != nil || !reflect.DeepEqual(byKey(got), byKey(items)) {
 				t.Fatalf("decoded %v with error %v, want %v", got, err, items)
 			}
