@@ -162,7 +162,7 @@ export class Panes {
 		if (pane.held) return void pane.held.push(arrival);
 		const verdict = pane.judge(arrival);
 		if (verdict === "new") this.#push(item, pane);
-		if (verdict !== "unknown") return;
+		if (verdict === "new" || verdict === "old") return;
 		this.#hold(pane, [arrival]);
 		this.#release(pane).catch((error) => this.#fail(error));
 	}
@@ -189,6 +189,7 @@ export class Panes {
 				asked = held.length;
 				await pane.findFirstLater();
 			}
+			while (pane.judge(held[i]) === "late") await pane.readEarlierPage();
 			if (pane.judge(held[i]) === "new") this.#push(this.#feed.itemOf(held[i].event, held[i].fleet), pane);
 		}
 		pane.held = undefined;

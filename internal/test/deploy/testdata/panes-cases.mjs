@@ -112,6 +112,17 @@ const cases = [
 		await items.return();
 	},
 
+	async function olderEventsAreDroppedIfTheyAreSentAgain(name, transport) {
+		const earlier = Array.from({ length: 1200 }, (_, i) => 10 + i); // over one page
+		await store(name("a"), ...earlier, 2000, 2001);
+		const items = sluice.follow({ filter: { session: [] }, transport });
+		const { want } = collect(items);
+		await items.add(name("a"), { last: 2 });
+		await store(name("a"), 1209, 1500, 10, 5, 2001, 2002);
+		await want(name("a"), 2000, 2001, 1500, 5, 2002);
+		await items.return();
+	},
+
 	async function aSessionFailsAlone(name, transport) {
 		const items = sluice.follow({ filter: { session: [] }, transport });
 		const { want } = collect(items);
