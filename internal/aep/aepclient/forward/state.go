@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -86,7 +87,7 @@ func (o *Options) joinHost() error {
 // inherit copies the host's latest state, if it has one. The state file comes
 // last, so that the next run completes an interrupted copy.
 func (o *Options) inherit(own origin) error {
-	latest, err := latestState(o.StateDir, own.host)
+	latest, err := latestState(o.StateDir, own)
 	if err != nil || latest == "" {
 		return err
 	}
@@ -104,20 +105,31 @@ func (o *Options) inherit(own origin) error {
 }
 
 // latestState returns the path of the host's state that was saved last, or "".
+// It prefers those of the same token, because another fleet's webhook may be ahead.
 // A state that is for a whole host has origin.host as its name.
-func latestState(dir, host string) (latest string, err error) {
+func latestState(dir string, own origin) (string, error) {
 	entries, err := os.ReadDir(dir)
-	var saved time.Time
+	var ofHost, ofToken []string
 	for _, entry := range entries {
 		path := filepath.Join(dir, entry.Name())
-		if entry.Name() != host && originOf(path).host != host {
-			continue
+		recorded := originOf(path)
+		if recorded == own {
+			ofToken = append(ofToken, path)
+		} else if recorded.host == own.host || entry.Name() == own.host {
+			ofHost = append(ofHost, path)
 		}
-		if info, err := entry.Info(); err == nil && info.ModTime().After(saved) {
+	}
+	return cmp.Or(savedLast(ofToken), savedLast(ofHost)), err
+}
+
+func savedLast(paths []string) (latest string) {
+	var saved time.Time
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil && info.ModTime().After(saved) {
 			latest, saved = path, info.ModTime()
 		}
 	}
-	return latest, err
+	return latest
 }
 
 // takeQuestions copies the announced questions of another state. It moves the

@@ -117,3 +117,20 @@ func TestWaitingQuestionsStayWithTheirToken(t *testing.T) {
 	r.token = "blue"
 	r.open(host+"rotated", "", "cursor", "q")
 }
+
+// Covers R4896.
+func TestARotatedWebhookPrefersItsTokensState(t *testing.T) {
+	const host = "http://one.test/"
+	r := &stateRig{t: t, dir: t.TempDir(), token: "blue"}
+	blue := r.open(host+"blue", "", "", "")
+	r.save(blue, "stopped")
+	r.save(blue+waitingSuffix, "q")
+
+	r.token = "green"
+	r.save(r.open(host+"green", "", "stopped", ""), "ahead")
+
+	r.token = "blue"
+	r.open(host+"rotated", "", "stopped", "q")
+	r.token = "new"
+	r.open(host+"third", "", "ahead", "")
+}
