@@ -44,14 +44,14 @@ func LoadRoots(path string) (*x509.CertPool, error) {
 	if err != nil {
 		roots = x509.NewCertPool() // the system has none
 	}
-	if !roots.AppendCertsFromPEM(bytes.ReplaceAll(textfile.Decode(text), []byte("\uFEFF"), nil)) { // joined files have several marks
+	if !roots.AppendCertsFromPEM(textfile.DecodePEM(text)) {
 		return nil, fmt.Errorf("%s %s", path, whyNoCertificate(text))
 	}
 	return roots, nil
 }
 
 func whyNoCertificate(text []byte) string {
-	block, _ := pem.Decode(textfile.Decode(text))
+	block, _ := pem.Decode(textfile.DecodePEM(text))
 	_, notDER := x509.ParseCertificate(text)
 	switch {
 	case notDER == nil:

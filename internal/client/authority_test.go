@@ -53,4 +53,7 @@ func TestLoadRoots(t *testing.T) {
 	if got, err := load(wide); err != nil || !got.Equal(want) {
 		t.Errorf("in UTF-16: %v", err)
 	}
+	if got, err := load(block("PRIVATE KEY", der) + wide); err != nil || !got.Equal(want) {
+		t.Errorf("in UTF-16 after UTF-8: %v", err)
+	}
 }

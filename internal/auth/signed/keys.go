@@ -69,11 +69,11 @@ func algorithmOf(public crypto.PublicKey) jose.SignatureAlgorithm {
 
 // parseKeys reads a JSON Web Key Set, or PEM public keys and certificates.
 func parseKeys(text []byte) (l loaded, err error) {
-	text = textfile.Decode(text)
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
-		l, err = parseKeySet(text)
+	decoded := textfile.Decode(text)
+	if bytes.HasPrefix(bytes.TrimSpace(decoded), []byte("{")) {
+		l, err = parseKeySet(decoded)
 	} else {
-		l.keys, err = parsePEM(text)
+		l.keys, err = parsePEM(textfile.DecodePEM(text))
 	}
 	if len(l.keys) > maxKeys {
 		return loaded{}, fmt.Errorf("more than %d keys (fixed limit)", maxKeys)
@@ -170,7 +170,7 @@ func (v ed25519Verifier) VerifyPayload(payload, signature []byte, _ jose.Signatu
 }
 
 // pemBegin matches the start of a block, also of one that pem.Decode silently skips.
-var pemBegin = regexp.MustCompile(`(?m)^[\s\x{feff}]*-----BEGIN `)
+var pemBegin = regexp.MustCompile(`(?m)^\s*-----BEGIN `)
 
 func parsePEM(text []byte) (keys []key, err error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {

@@ -25,7 +25,10 @@ func TestKeyFileLoadsWholeOrNotAtAll(t *testing.T) {
 	f("cut off", one+one[:50], 0)
 	f("indented", one+"  "+one, 0)
 	f("joined without a line break", one+strings.TrimSpace(one)+one, 0)
-	f("UTF-16", "\xff\xfe"+strings.Join(strings.Split(one, ""), "\x00")+"\x00", 1)
+	wide := "\xff\xfe" + strings.Join(strings.Split(one, ""), "\x00") + "\x00"
+	f("UTF-16", wide, 1)
+	f("UTF-16 after UTF-8", one+wide, 2)
+	f("UTF-8 after UTF-16", wide+one, 2)
 }
 
 // Covers R909.

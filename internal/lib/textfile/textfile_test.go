@@ -24,3 +24,15 @@ func TestOnlyAMarkChangesTheBytes(t *testing.T) {
 		}
 	}
 }
+
+func TestPEMMayMixEncodings(t *testing.T) {
+	for content, want := range map[string]string{
+		"a\n\xff\xfeb\x00\n\x00\xfe\xff\x00c\x00\n\uFEFFd\n": "a\nb\nc\nd\n",
+		"\xff\xfea\x00\n\x00b\n":                             "a\nb\n",
+		"a\x00\x00b":                                         "a\x00\x00b",
+	} {
+		if got := DecodePEM([]byte(content)); string(got) != want {
+			t.Errorf("%q: got %q, want %q", content, got, want)
+		}
+	}
+}

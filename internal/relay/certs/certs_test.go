@@ -78,6 +78,12 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	f(cert, strings.ReplaceAll(key, "\n", "\r"), "end in CR")
 	f(utf16(cert), key, "<nil>")
 	f(cert, utf16(key), "<nil>")
+	for _, chain := range []string{utf16(cert) + string(ca.PEM), cert + utf16(string(ca.PEM))} {
+		if pair, err := parsePair([]byte(chain), p.KeyPEM); err != nil || len(pair.Certificate) != 2 {
+			t.Errorf("a chain in two encodings: %v, or it lacks its second certificate", err)
+		}
+	}
+	f(cert+string(ca.PEM[:40])+"\x00\x00\x00\x00"+string(ca.PEM[44:]), key, "damaged")
 	f(string(p.TLS().Certificate[0]), key, "the certificate is binary")
 	f(cert, "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n", "passphrase")
 	f(cert, "-----BEGIN EC PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\nAAAA\n-----END EC PRIVATE KEY-----\n", "passphrase")

@@ -53,10 +53,9 @@ func parsePair(certPEM, keyPEM []byte) (*tls.Certificate, error) {
 
 var pemBegin = []byte("-----BEGIN")
 
-// pemText returns text in UTF-8 and without byte order marks, of which a chain that
-// is joined from several files can have several.
+// pemText decodes a file, and refuses the forms that package pem cannot read.
 func pemText(what string, text []byte) ([]byte, error) {
-	text = textfile.Decode(text)
+	text = textfile.DecodePEM(text)
 	const sequence = "\x30" // the first byte of DER
 	if bytes.HasPrefix(text, []byte(sequence)) && !bytes.Contains(text, pemBegin) {
 		return nil, fmt.Errorf("the %s is binary, such as DER or PKCS #12: convert it to PEM", what)
@@ -64,7 +63,7 @@ func pemText(what string, text []byte) ([]byte, error) {
 	if bytes.Contains(text, []byte("\r-----END")) {
 		return nil, fmt.Errorf("the lines of the %s end in CR: use LF or CRLF", what)
 	}
-	return bytes.ReplaceAll(text, []byte("\uFEFF"), nil), nil
+	return text, nil
 }
 
 // explain returns the cause of err, an error of tls.X509KeyPair, or else err.
