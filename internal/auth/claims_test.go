@@ -45,8 +45,11 @@ func TestAnEmptyFilterIsRefused(t *testing.T) {
 func TestAnExpiryAfterTheYear9999IsRefused(t *testing.T) {
 	r := newReloader(t)
 	r.load(peopleTable)
-	r.wantVerdict(`"fleet":"blue","exp":253402300799`, "<nil>")
-	for _, exp := range []string{"253402300800", "1700000000000", `"1700000000000"`, "1.7e18"} {
+	// The end of that year: exact, rounded up, and in the last time zone.
+	for _, exp := range []string{"253402300799", "253402300800", "253402344000"} {
+		r.wantVerdict(`"fleet":"blue","exp":`+exp, "<nil>")
+	}
+	for _, exp := range []string{"253402344001", "1700000000000", `"1700000000000"`, "1.7e18"} {
 		r.wantVerdict(`"fleet":"blue","exp":`+exp, "not milliseconds")
 	}
 	r.wantVerdict(`"fleet":"blue","exp":1e300`, "wrong type")

@@ -16,9 +16,10 @@ import (
 // MaxTokenBytes bounds a token.
 const MaxTokenBytes = 8 << 10
 
-// maxExpirySeconds is the last second of the year 9999, which some issuers use for "never".
-// Any time since 1978 exceeds it if it is written in milliseconds.
-const maxExpirySeconds = 253_402_300_799
+// maxExpirySeconds is when the year 9999 has ended in every time zone. Some issuers use its
+// end for "never", also rounded up or in local time. Any time since 1978 exceeds it if it is
+// written in milliseconds.
+const maxExpirySeconds = 253_402_300_800 + 12*60*60
 
 // Reasons for refusing a token. None repeats the token's text.
 var (
