@@ -50,7 +50,7 @@ func TestUnitErrorsSayWhatIsExpected(t *testing.T) {
 // Covers R11.
 func TestOnlyAnAgeThatDeletesNeedsAUnit(t *testing.T) {
 	const cluster = "SLUICE_CLUSTER=nats://127.0.0.1:1 "
-	wantRefused(t, cluster+"SLUICE_HISTORY_AGE=60", "SLUICE_HISTORY_AGE: 60 needs a unit, as in 60d.*")
+	wantRefused(t, cluster+"SLUICE_HISTORY_AGE=60", "SLUICE_HISTORY_AGE: 60 needs a unit, as in 60s for seconds or 60d for days.*")
 	wantRefused(t, cluster+"SLUICE_HISTORY_AGE=7", "SLUICE_HISTORY_AGE: 7 needs a unit.*")
 	wantRefused(t, cluster+"SLUICE_HISTORY_AGE=0", "SLUICE_HISTORY_AGE: .*at least 1m")
 	for _, setting := range []string{
