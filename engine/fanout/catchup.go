@@ -32,8 +32,8 @@ type catchUp struct {
 	released fifo[*Member]         // were waiting when it moved
 
 	// See catchup_skip.go.
-	toSkip    []*Member // served before the current round over members continues
-	skippedAt logOffset // how far the log was matched when that round began
+	toSkip    []*Member            // served before the current round over members continues
+	skippedAt [skipShare]logOffset // how far the log was matched when the latest rounds began, newest first
 
 	windows windows
 	seeker  seeker

@@ -178,3 +178,34 @@ func TestDroppableEventsLeaveRoomInAShare(t *testing.T) {
 		t.Error("one notice has disconnected the reader")
 	}
 }
+
+// Many small entries before its cursor can leave the log within one round. Covers R420.
+func TestAStalledMemberOutlastsLargeEventsThatFollowSmallOnes(t *testing.T) {
+	const logBytes, largeBytes = 4 << 20, 32 << 10
+	for _, small := range []int{0, 1000, 1500, 2000, 2500} {
+		limits := fanout.Limits{SoftBytes: 100, HardBytes: 1 << 20, StallAfter: 5 * time.Second}
+		b := &besideCrowd{Engine: simloop.New(simloop.Config{LogBytes: logBytes, Limits: limits}), t: t}
+		b.publish("other", small, simloop.Debug)
+		b.reader = b.Connect("c", 0, 150, false)
+		b.reader.Member.Subscribe(subscription(t, "a", "session:s"), fanout.Plan{}, nil)
+		settle(t, b.Engine)
+		b.publish("s", 4, simloop.Debug)
+		b.stall()
+		b.publish("s", 1, simloop.Notice)
+		for bytes := largeBytes; bytes < 2*logBytes; bytes += largeBytes {
+			ev := event("s", b.seq)
+			ev.Severity, ev.Bytes = simloop.Debug, largeBytes
+			b.Append(ev)
+			b.seq++
+			settle(t, b.Engine)
+			if bytes < logBytes/8*3 && b.reader.Member.State().ShedEvents > 0 {
+				t.Fatalf("after %d small events: shed with %d bytes behind", small, bytes)
+			}
+		}
+		b.reader.Socket.Room(simloop.Unlimited)
+		settle(t, b.Engine)
+		if b.reader.Ended() {
+			t.Errorf("after %d small events: disconnected", small)
+		}
+	}
+}
