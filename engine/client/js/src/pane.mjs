@@ -3,7 +3,7 @@
 import { isCommand } from "./events.mjs";
 import { messageOf } from "./feed.mjs";
 import { readPage } from "./list.mjs";
-import { keyOf } from "./recent.mjs";
+import { keyOf, Recent } from "./recent.mjs";
 import { Retry } from "./retry.mjs";
 import { streamOf } from "./stream.mjs";
 import { onAbort } from "./time.mjs";
@@ -45,6 +45,10 @@ export class Pane {
 	#firstLater;
 	/** @type {{next: string, before: Json, count: number} | undefined} the earlier page that may be read next */
 	#earlier;
+	/** @type {string | undefined} names the log of the page, until that is known to be replaced */
+	#boot;
+	/** @type {Recent<boolean>} what has come before the page was passed, as far back as the feed drops repeats */
+	#came = new Recent(16_384);
 
 	/** @param {Relay} relay @param {string} session @param {Json} filter the follow's @param {number} opening differs each time that a session is added */
 	constructor(relay, session, filter, opening) {
@@ -56,7 +60,9 @@ export class Pane {
 
 	/** @param {number} last */
 	async readPage(last) {
-		const page = await this.#read({ last: String(last) }, 0);
+		const page = await this.#read({ last: String(last) });
+		this.#boot = page.boot;
+		this.#learn(page, 0);
 		this.fleet = page.fleet ?? "default";
 		this.#pageCursor = page.cursor;
 		this.#oldest = page.more ? page.events[0] : undefined;
@@ -67,19 +73,29 @@ export class Pane {
 	async readEarlierPage() {
 		const { next = "", count = 0 } = this.#earlier ?? {};
 		this.#earlier = undefined;
-		await this.#read({ last: String(earlierPages.events), page: next }, count + 1).catch(() => {});
+		const page = await this.#read({ last: String(earlierPages.events), page: next }).catch(() => undefined);
+		// Another log's page does not end at the first one's cursor, so it may have new events.
+		if (page && page.boot === this.#boot) this.#learn(page, count + 1);
 	}
 
-	/** @param {Record<string, string>} parameters @param {number} count of the earlier pages, with this one */
-	async #read(parameters, count) {
+	/** Notes that the relay has lost the page's log. A copy that was put back has the same boot ID. */
+	forgetLog() {
+		this.#boot = undefined;
+	}
+
+	/** @param {Record<string, string>} parameters */
+	#read(parameters) {
 		const query = new URLSearchParams({ session: this.session, filter: this.#filter, fresh: "1", ...parameters });
 		const call = new AbortController();
 		const forget = onAbort(this.life.signal, () => call.abort());
-		const page = await readPage(this.#relay, `/sessions/events?${query}`, "events", call).finally(forget);
+		return readPage(this.#relay, `/sessions/events?${query}`, "events", call).finally(forget);
+	}
+
+	/** @param {Json} page @param {number} count of the earlier pages, with this one */
+	#learn(page, count) {
 		for (const event of page.events) this.#keys.add(keyOf(event));
 		const [before] = page.events;
 		if (page.next && before && count < earlierPages.count) this.#earlier = { next: page.next, before, count };
-		return page;
 	}
 
 	/** Notes that the stream is at the page's cursor or beyond, or may be. */
@@ -97,6 +113,7 @@ export class Pane {
 		if (this.#keys.size === 0) return "new";
 		const key = keyOf(event);
 		if (key === this.#firstLater) this.passPage();
+		if (!this.#hasPassedPage) this.#came.add(event, true);
 		if ((fleet !== "" && fleet !== this.fleet) || isLiveOnly(event)) return "new";
 		if (this.#keys.has(key)) return "old";
 		if (!this.#oldest || sortsAfter(event, this.#oldest)) this.passPage();
@@ -113,8 +130,10 @@ export class Pane {
 			for await (const blocks of streamOf(this.#relay, feed, signal)) {
 				const first = blocks.find(({ event, data }) => event === "gap" || (event === undefined && data !== undefined));
 				if (!first) continue;
-				if (first.event === "gap") this.passPage();
-				else this.#firstLater = keyOf(messageOf(first.data ?? ""));
+				const message = messageOf(first.data ?? "");
+				// An event that has come does not come again, because the feed drops its repeat.
+				if (first.event === "gap" || this.#came.get(message)) this.passPage();
+				else this.#firstLater = keyOf(message);
 				return;
 			}
 		};

@@ -156,6 +156,7 @@ export class Panes {
 	/** @param {api.Item} item the feed's latest */
 	#route(item) {
 		if (!item.event) this.#panes.forEach((pane) => pane.passPage());
+		if (item.gap === "restored") this.#panes.forEach((pane) => pane.forgetLog());
 		const pane = this.#panes.get(item.event?.session);
 		if (!pane || !item.event) return this.#push(item);
 		const arrival = { event: item.event, fleet: this.#feed.fleet };

@@ -123,6 +123,35 @@ const cases = [
 		await items.return();
 	},
 
+	async function aLateEventMayFollowARepeat(name, transport) {
+		const items = sluice.follow({ filter: { session: [] }, transport });
+		const { all, want } = collect(items);
+		await items.add(name("running"));
+		onPage = async (session, send) => {
+			onPage = (_, sendAgain) => sendAgain();
+			await store(session, 12, 13); // the stream brings these too
+			return send();
+		};
+		await store(name("a"), 10);
+		await items.add(name("a"), { last: 2 });
+		for (let seq = 0; !all.at(-1)?.cursor; seq++) await store(name("running"), seq); // until nothing is held back
+		await store(name("a"), 13, 5, 14);
+		await want(name("a"), 12, 13, 5, 14);
+		await items.return();
+	},
+
+	async function anotherLogsPagesHideNothing(name, transport) {
+		await store(name("a"), 10, 11, 12);
+		const items = sluice.follow({ filter: { session: [] }, transport });
+		const { want } = collect(items);
+		await items.add(name("a"), { last: 2 });
+		// After a restart without a history, an earlier page has the new log's events.
+		onPage = async () => Response.json({ boot: "another", cursor: "c", events: [{ source: "aep://h/agent/a", id: `${name("a")}-5` }] });
+		await store(name("a"), 5, 13);
+		await want(name("a"), 11, 12, 5, 13);
+		await items.return();
+	},
+
 	async function aSessionFailsAlone(name, transport) {
 		const items = sluice.follow({ filter: { session: [] }, transport });
 		const { want } = collect(items);
