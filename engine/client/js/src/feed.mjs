@@ -13,7 +13,7 @@ import { Deadline, onAbort } from "./time.mjs";
 /** @import { Relay } from "./relay.mjs" */
 /** @import { Json } from "./values.mjs" */
 
-/** A block of server-sent events, or a WebSocket's message in that form, whose data is parsed already. @typedef {{event?: string, data?: string | Json, id?: string, retry?: string, precedesCursor?: boolean}} Block */
+/** A block of server-sent events, or a WebSocket's message in that form, whose data is parsed already. @typedef {{event?: string, data?: string | Json, id?: string, retry?: string, precedesCursor?: boolean, endsReplay?: boolean}} Block */
 
 /**
  * @template [T=unknown]

@@ -129,6 +129,7 @@ export class Pane {
 		const attempt = async () => {
 			for await (const blocks of streamOf(this.#relay, feed, signal)) {
 				const first = blocks.find(({ event, data }) => event === "gap" || (event === undefined && data !== undefined));
+				if (!first && blocks.some(({ endsReplay }) => endsReplay)) return;
 				if (!first) continue;
 				const message = messageOf(first.data ?? "");
 				// An event that has come does not come again, because the feed drops its repeat.
@@ -136,6 +137,7 @@ export class Pane {
 				else this.#firstLater = keyOf(message);
 				return;
 			}
+			this.passPage(); // an unfinished replay proves nothing (R461)
 		};
 		// After a final refusal, an old event does less harm than a lost one.
 		await new Retry(this.#relay).run(signal, attempt).catch(() => this.passPage());

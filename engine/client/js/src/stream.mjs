@@ -65,6 +65,7 @@ class BlockReader {
 
 /** @param {Block} block @param {string} line */
 function addField(block, line) {
+	if (line === ": replay-complete") block.endsReplay = true;
 	const colon = line.indexOf(":");
 	const value = line.slice(line[colon + 1] === " " ? colon + 2 : colon + 1);
 	const name = line.slice(0, Math.max(colon, 0));
@@ -72,7 +73,7 @@ function addField(block, line) {
 }
 
 /**
- * Yields for each read the blocks that have data or a cursor.
+ * Yields for each read the blocks that have data or a cursor, or end a replay.
  * After an orderly end, as at a token's expiry, it returns the wait that the relay asks for. If the client itself has hung up, it returns nothing.
  * @param {Relay} relay @param {Pick<Feed, "path" | "lackOf">} feed @param {AbortSignal} signal
  */
@@ -93,7 +94,7 @@ export async function* streamOf(relay, feed, signal) {
 			const blocks = [];
 			for (const block of read) {
 				if (block.retry) wait = boundedWait(block.retry);
-				if (!block.id && block.data === undefined) continue;
+				if (!block.id && block.data === undefined && !block.endsReplay) continue;
 				if (lack) throw lack;
 				if (!hasOpened) wait = 0; // the opening's retry is for EventSource
 				hasOpened = true;

@@ -6,6 +6,8 @@ import { Replies, same, sleep, sluice, transports, until, url } from "./panes.mj
 
 /** @type {(page: string, send: () => Promise<Response>) => Promise<Response>} stands between the client and a session's page */
 let onPage = (_, send) => send();
+/** @type {(send: () => Promise<Response>) => Promise<Response>} the same for a stream with live=0 */
+let onReplay = (send) => send();
 /** @type {(() => boolean)[]} reports for each stream or socket of a follow whether it is open */
 const connections = [];
 const openCount = () => connections.filter((isOpen) => isOpen()).length;
@@ -17,6 +19,7 @@ globalThis.fetch = (/** @type {any} */ target, /** @type {RequestInit | undefine
 	const { pathname, searchParams } = new URL(String(target), location.href);
 	if (pathname === "/stream" && !searchParams.has("live")) connections.push(() => !options?.signal?.aborted);
 	const send = () => realFetch(target, options);
+	if (searchParams.has("live")) return onReplay(send);
 	return pathname === "/sessions/events" ? onPage(searchParams.get("session") ?? "", send) : send();
 };
 globalThis.WebSocket = class extends WebSocket {
@@ -140,6 +143,18 @@ const cases = [
 		await items.return();
 	},
 
+	async function anUnfinishedReplayHidesNothing(name, transport) {
+		await store(name("a"), 10, 11, 12);
+		const items = sluice.follow({ filter: { session: [] }, transport });
+		const { want } = collect(items);
+		await items.add(name("running"));
+		await items.add(name("a"), { last: 2 });
+		onReplay = async () => new Response("id: c\n\n: shutting-down\n\n", { headers: { "Content-Type": "text/event-stream" } });
+		await store(name("a"), 5, 13);
+		await want(name("a"), 11, 12, 5, 13);
+		await items.return();
+	},
+
 	async function anotherLogsPagesHideNothing(name, transport) {
 		await store(name("a"), 10, 11, 12);
 		const items = sluice.follow({ filter: { session: [] }, transport });
@@ -203,6 +218,7 @@ const cases = [
 for (const transport of transports) {
 	for (const run of cases) {
 		onPage = (_, send) => send();
+		onReplay = (send) => send();
 		await run((text) => `${transport}-${run.name}-${text}`, transport);
 	}
 }
