@@ -179,7 +179,7 @@ func (c Config) checkTLS(s *settings.Set) {
 		s.NoEffect(EnvDirectory, EnvDomain+" is not set")
 	case c.sharesPort():
 		s.Fail(EnvTLSPort, fmt.Errorf("%d is also the port of the plain listener (%s)", t.Port, EnvPort))
-	case acme && onlyLocal(c.TLSAddrs()) && !c.Proxied(KindTLS):
+	case acme && onlyLocal(c.tlsAddrs(c.HasToken())) && !c.Proxied(KindTLS): // checkExposure refuses a short token
 		s.Warn("the TLS listener is bound to this machine only, where a certificate authority cannot reach it: set " + EnvTLSHost + "=0.0.0.0")
 	}
 }

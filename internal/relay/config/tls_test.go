@@ -84,6 +84,16 @@ func TestDomainNames(t *testing.T) {
 	}
 }
 
+// A longer token alone makes the listener public, so advice on its host would mislead.
+func TestShortTokenWithADomainGetsNoAdviceOnTheHost(t *testing.T) {
+	for host, want := range map[string]bool{"": false, "127.0.0.1": true} {
+		c, err := FromEnv(env(append(strings.Fields(withDomain), "AEP_TOKEN=secret", "AEP_HOST="+host)...))
+		if err == nil || strings.Contains(fmt.Sprint(c.Warnings), EnvTLSHost) != want {
+			t.Errorf("host %q: %v, warnings %q", host, err, c.Warnings)
+		}
+	}
+}
+
 // Covers R961.
 func TestOnlySocketsNamedTLSCarryIt(t *testing.T) {
 	tcp := func(addr string) net.Listener {
