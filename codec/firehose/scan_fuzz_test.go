@@ -39,6 +39,7 @@ func renumber(t testing.TB, body []byte, seq int64) []byte {
 func fields(f *Frame) Frame {
 	c := *f
 	c.Seq, c.body, c.fields, c.seqStart, c.seqEnd = 0, nil, dagcbor.Fields{}, 0, 0
+	c.Irregularity = nil // only ScanPublished looks for one
 	return c
 }
 
