@@ -62,11 +62,11 @@ func (r *relay) fetch(token, session string, pause time.Duration) (events int) {
 	}
 }
 
-// fetchAsACrowd lets each of the readers fetch about 1 MB at 160 kB/s, and begin again if it
-// fails. It returns the number of shortages once all have finished.
-func fetchAsACrowd(t *testing.T, readers, eventBytes int) (shortages float64) {
+// fetchAsACrowd lets each of the readers fetch about 1 MB, and begin again if it fails.
+// It returns the number of shortages once all have finished.
+func fetchAsACrowd(t *testing.T, readers, eventBytes int, bytesPerSecond int) (shortages float64) {
 	events := 1_000_000 / eventBytes
-	pause := time.Duration(eventBytes) * time.Second / 160_000
+	pause := time.Duration(eventBytes) * time.Second / time.Duration(bytesPerSecond)
 	r := startWithFullBuffers(t)
 	r.await("the replay is accepted", func() bool { return r.post(tokenOfFleet(0), r.batch("job", events, eventBytes)) == 202 })
 
@@ -89,15 +89,16 @@ func fetchAsACrowd(t *testing.T, readers, eventBytes int) (shortages float64) {
 // Covers R423, R2796 and R2799.
 func TestASlowCrowdGetsThrough(t *testing.T) {
 	slow.Only(t)
-	if n := fetchAsACrowd(t, 3000, 8000); n > 0 && !chargesSockets(t) {
+	if n := fetchAsACrowd(t, 3000, 8000, 160_000); n > 0 && !chargesSockets(t) {
 		t.Errorf("%v shortages", n)
 	}
 }
 
-// Each reader holds a whole event, so this crowd does not fit. Covers R2796 and R2799.
+// Each reader holds a whole event, so this crowd does not fit. It reads slowly enough to fill its
+// sockets on a busy machine too. Covers R2796 and R2799.
 func TestACrowdThatCausesShortagesStillFinishes(t *testing.T) {
 	slow.Only(t)
-	if fetchAsACrowd(t, 4000, 60_000) == 0 {
+	if fetchAsACrowd(t, 4000, 60_000, 40_000) == 0 {
 		t.Error("the crowd has caused no shortage")
 	}
 }
