@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/testrig/overtls"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
@@ -14,13 +15,13 @@ const adminToken = "an-admin-token-for-these-tests"
 // operate posts an action to /admin/firehose/host or /admin/firehose/account.
 func operate(t *testing.T, addr, route, body string) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+addr+"/admin/firehose/"+route, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, overtls.URL(t, addr)+"/admin/firehose/"+route, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
 	request.Header.Set("Authorization", "Bearer "+adminToken)
 	request.Close = true
-	response, err := http.DefaultClient.Do(request)
+	response, err := (&http.Transport{TLSClientConfig: overtls.ClientConfig()}).RoundTrip(request)
 	if err != nil {
 		t.Fatal(err)
 	}
