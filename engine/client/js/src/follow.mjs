@@ -5,7 +5,7 @@ import { Unsupported } from "./failures.mjs";
 import { messageOf } from "./feed.mjs";
 import { refusalOf } from "./inbox.mjs";
 import { filterOf } from "./options.mjs";
-import { Recent } from "./recent.mjs";
+import { maxRepeatDistance, Recent } from "./recent.mjs";
 import { isName, isPositive, stringify } from "./values.mjs";
 
 /** @import * as api from "../client.mjs" */
@@ -32,7 +32,7 @@ export class EventFeed {
 	#hasFleets = false;
 	#compress;
 	/** @type {Recent<boolean>} */
-	#seen = new Recent(16_384);
+	#seen = new Recent(maxRepeatDistance);
 
 	/** @param {api.FollowOptions} options */
 	constructor({ filter, cursor = "now", delay, showFleet, compress }) {

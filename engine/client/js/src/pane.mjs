@@ -3,7 +3,7 @@
 import { isCommand } from "./events.mjs";
 import { messageOf } from "./feed.mjs";
 import { readPage } from "./list.mjs";
-import { keyOf, Recent } from "./recent.mjs";
+import { keyOf, maxRepeatDistance, Recent } from "./recent.mjs";
 import { Retry } from "./retry.mjs";
 import { streamOf } from "./stream.mjs";
 import { onAbort } from "./time.mjs";
@@ -48,7 +48,7 @@ export class Pane {
 	/** @type {string | undefined} names the log of the page, until that is known to be replaced */
 	#boot;
 	/** @type {Recent<boolean>} what has come before the page was passed, as far back as the feed drops repeats */
-	#came = new Recent(16_384);
+	#came = new Recent(maxRepeatDistance);
 
 	/** @param {Relay} relay @param {string} session @param {Json} filter the follow's @param {number} opening differs each time that a session is added */
 	constructor(relay, session, filter, opening) {

@@ -5,6 +5,9 @@ import { encoder, hex } from "./values.mjs";
 
 /** @import { Json } from "./values.mjs" */
 
+/** A follow drops the repeats of so many events (R4871). */
+export const maxRepeatDistance = 16_384;
+
 /** Remembers the last `limit` events by source and id. @template T */
 export class Recent {
 	/** @type {Map<string, T>} */
