@@ -32,8 +32,8 @@ func (e *FormatError) Error() string {
 }
 
 // Decode returns the text of r in UTF-8, without gzip compression or a leading byte
-// order mark. Reading another compression fails with a [*FormatError]. Nothing is
-// read from r before the first Read, or after an error.
+// order mark. Reading UTF-32 or another compression fails with a [*FormatError].
+// Nothing is read from r before the first Read, or after an error.
 func Decode(r io.Reader) io.Reader { return converted(&decoder{r: r}) }
 
 // Unpack is [Decode] for bytes that must not be converted, such as a backup. Reading
@@ -48,7 +48,7 @@ type decoder struct {
 	head             []byte // read from r, not yet returned
 	started, gzipped bool
 	text             bool // refuse firehose frames
-	verbatim         bool // refuse UTF-16 and UTF-32
+	verbatim         bool // refuse UTF-16
 	marked           bool // the input starts with a byte order mark
 	err              error
 }
@@ -112,8 +112,12 @@ func (d *decoder) refusal(magic []byte) string {
 	if d.text && bytes.HasPrefix(d.head, []byte(frameMagic)) {
 		return string(Firehose)
 	}
-	if encoding := jsontext.ForeignEncoding(magic); d.verbatim && encoding != "" {
+	encoding := jsontext.ForeignEncoding(magic)
+	if d.verbatim && encoding != "" {
 		return "the input is " + encoding + "; save text as UTF-8, and do not redirect binary data in Windows PowerShell 5"
+	}
+	if encoding == "UTF-32" { // its mark can begin like that of UTF-16
+		return "the input is UTF-32; save it as UTF-8"
 	}
 	return ""
 }

@@ -76,6 +76,8 @@ func TestForms(t *testing.T) {
 	f("zstd", "\x28\xb5\x2f\xfd", "the input is compressed, but not with gzip; unpack it first: zstd -dc FILE")
 	f("UTF-16LE", "\xff\xfe{\x00}\x00\r\x00\n\x00{\x00}\x00", "1:{} | 2:{}")
 	f("UTF-16BE", "\xfe\xff\x00{\x00}", "1:{}")
+	f("UTF-32LE", "\xff\xfe\x00\x00{\x00\x00\x00}\x00\x00\x00", "the input is UTF-32; save it as UTF-8")
+	f("UTF-32BE", "\x00\x00\xfe\xff\x00\x00\x00{\x00\x00\x00}", "the input is UTF-32; save it as UTF-8")
 }
 
 func TestUnpackConvertsNothing(t *testing.T) {
