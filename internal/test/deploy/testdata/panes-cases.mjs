@@ -8,6 +8,8 @@ import { Replies, same, sleep, sluice, transports, until, url } from "./panes.mj
 let onPage = (_, send) => send();
 /** @type {(send: () => Promise<Response>) => Promise<Response>} the same for a stream with live=0 */
 let onReplay = (send) => send();
+/** @type {(cursor: string, send: () => Promise<Response>) => Promise<Response>} the same for a live stream */
+let onStream = (_, send) => send();
 /** @type {(() => boolean)[]} reports for each stream or socket of a follow whether it is open */
 const connections = [];
 const openCount = () => connections.filter((isOpen) => isOpen()).length;
@@ -20,6 +22,7 @@ globalThis.fetch = (/** @type {any} */ target, /** @type {RequestInit | undefine
 	if (pathname === "/stream" && !searchParams.has("live")) connections.push(() => !options?.signal?.aborted);
 	const send = () => realFetch(target, options);
 	if (searchParams.has("live")) return onReplay(send);
+	if (pathname === "/stream") return onStream(searchParams.get("cursor") ?? "", send);
 	return pathname === "/sessions/events" ? onPage(searchParams.get("session") ?? "", send) : send();
 };
 globalThis.WebSocket = class extends WebSocket {
@@ -162,6 +165,22 @@ const cases = [
 		await items.add(name("a"), { last: 2 });
 		// After a restart without a history, an earlier page has the new log's events.
 		onPage = async () => Response.json({ boot: "another", cursor: "c", events: [{ source: "aep://h/agent/a", id: `${name("a")}-5` }] });
+		await store(name("a"), 5, 13);
+		await want(name("a"), 11, 12, 5, 13);
+		await items.return();
+	},
+
+	async function aRestoredLogsPagesHideNothing(name) {
+		await store(name("a"), 10, 11, 12);
+		onStream = async (cursor) => {
+			onStream = (_, send) => send();
+			return new Response(`event: gap\nid: ${cursor}\ndata: {"reason":"restored"}\n\n`, { headers: { "Content-Type": "text/event-stream" } });
+		};
+		const items = sluice.follow({ filter: { session: [] }, transport: "sse" }); // only fetch can be given a gap
+		const { want } = collect(items);
+		await items.add(name("a"), { last: 2 });
+		// A copy that was put back keeps its boot ID, and an earlier page has what was stored since.
+		onPage = async (_, send) => Response.json({ ...await (await send()).json(), events: [{ source: "aep://h/agent/a", id: `${name("a")}-5` }] });
 		await store(name("a"), 5, 13);
 		await want(name("a"), 11, 12, 5, 13);
 		await items.return();
