@@ -106,7 +106,7 @@ install: ## install the optimized sluice in GOBIN (default ~/go/bin)
 
 # nfpm writes the .deb and the .rpm. It is built once, outside go.mod, and mostly
 # without optimization to save time.
-NFPM_VERSION := v2.48.0
+NFPM_VERSION := v2.49.2
 NFPM      ?= bench/out/nfpm-$(NFPM_VERSION)/nfpm
 PLATFORMS ?= linux/amd64 linux/arm64
 CA_BUNDLE ?= /etc/ssl/certs/ca-certificates.crt

@@ -36,7 +36,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           # The newest patch, and not the one that the runner has cached.
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
       - run: >-

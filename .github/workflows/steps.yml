@@ -20,7 +20,7 @@ jobs:
   list:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     outputs:
       steps: ${{ steps.list.outputs.steps }}
     steps:
@@ -45,7 +45,7 @@ jobs:
     # namespaces, which Docker's default capabilities, seccomp and AppArmor forbid.
     # --init reaps the processes that tests kill. Use this only on a disposable runner.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --shm-size=1g --ulimit nofile=65536:65536
     env:
       GOCACHE: /go/cache

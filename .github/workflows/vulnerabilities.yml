@@ -23,7 +23,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           # The Go that builds releases, since its standard library is checked too.
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
       - run: make vulncheck

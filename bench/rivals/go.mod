@@ -1,14 +1,14 @@
 module github.com/sluice-relay/sluice/bench/rivals
 
-go 1.26.0
+go 1.27.0
 
 require (
-	github.com/bytedance/sonic v1.15.5
+	github.com/bytedance/sonic v1.16.0
 	github.com/centrifugal/centrifuge v0.40.1
-	github.com/gobwas/ws v1.5.0
-	github.com/lxzan/gws v1.8.9
+	github.com/gobwas/ws v1.6.1
+	github.com/lxzan/gws v1.10.3
 	github.com/prometheus/client_golang v1.25.0
-	golang.org/x/sys v0.50.0
+	golang.org/x/sys v0.51.0
 )
 
 require (
@@ -19,7 +19,6 @@ require (
 	github.com/centrifugal/protocol v0.23.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/cloudwego/base64x v0.1.6 // indirect
-	github.com/dolthub/maphash v0.1.0 // indirect
 	github.com/gobwas/httphead v0.1.0 // indirect
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/klauspost/compress v1.20.1 // indirect

@@ -21,12 +21,12 @@
 #
 # With --pull, the builder has the newest patch of its Go release, and so that
 # release's security fixes. For a reproducible build, pin the builder instead:
-#   --build-arg BUILDER=golang:1.26-bookworm@sha256:...
+#   --build-arg BUILDER=golang:1.27-bookworm@sha256:...
 
 ARG BUILDER=toolchain
 
 # The default builder is a stage, because Dependabot reads FROM but not ARG.
-FROM --platform=${BUILDPLATFORM} golang:1.26-bookworm AS toolchain
+FROM --platform=${BUILDPLATFORM} golang:1.27-bookworm AS toolchain
 
 # Go compiles for the target platform, so no emulator is needed.
 FROM --platform=${BUILDPLATFORM} ${BUILDER} AS build

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// neededGo returns the release that go.mod asks for, such as "1.26".
+// neededGo returns the release that go.mod asks for, such as "1.27".
 func neededGo(t *testing.T) string {
 	t.Helper()
 	mod, err := os.ReadFile(filepath.Join(root(t), "go.mod"))
