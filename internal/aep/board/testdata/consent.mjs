@@ -8,6 +8,7 @@ import { digest } from "../assets/client.mjs";
 
 // The page's connection uses these as it loads.
 Object.assign(globalThis, { location: { pathname: "/" }, document: new EventTarget(), addEventListener() {} });
+Reflect.deleteProperty(globalThis, "localStorage"); // Node's needs a file, and warns without one
 const { bind, denialOf, differ, headingOf } = await import("../assets/consent.mjs");
 
 for (const length of [...Array(130).keys(), 100_000]) {

@@ -9,6 +9,7 @@ import { listed } from "../assets/pairs.mjs";
 
 // The timeline's modules import the page's connection, which uses these as it loads.
 Object.assign(globalThis, { location: { pathname: "/" }, document: new EventTarget(), addEventListener() {} });
+Reflect.deleteProperty(globalThis, "localStorage"); // Node's needs a file, and warns without one
 const { foldReported } = await import("../assets/reported.mjs");
 
 /** @param {Row[]} rows */

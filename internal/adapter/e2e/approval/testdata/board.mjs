@@ -10,6 +10,7 @@ import { createInterface } from "node:readline";
 const anyElement = { textContent: "" };
 const document = Object.assign(new EventTarget(), { querySelector: () => anyElement });
 Object.assign(globalThis, { window: globalThis, location: { pathname: "/" }, document, addEventListener() {} });
+Reflect.deleteProperty(globalThis, "localStorage"); // Node's needs a file, and warns without one
 
 const { newCommand } = await import("../assets/commands.mjs");
 const { bind } = await import("../assets/consent.mjs");

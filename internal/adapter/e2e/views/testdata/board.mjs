@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 
 // The board's modules import the page's connection, which uses these as it loads.
 Object.assign(globalThis, { location: { pathname: "/" }, document: new EventTarget(), addEventListener() {} });
+Reflect.deleteProperty(globalThis, "localStorage"); // Node's needs a file, and warns without one
 const [assets, file] = process.argv.slice(2);
 const { foldOn, newFolding, runToStop } = await import(`${assets}/entries.mjs`);
 
