@@ -12,7 +12,7 @@ import (
 // example of secp256k1).
 const otherKey = "did:key:zQ3shokFTS3brHcDQrn82RUDfCZESWL1ZdCEJwekUDPQiYBme"
 
-// noCursor starts @atproto/sync without a cursor: then it sends an empty one.
+// noCursor starts @atproto/sync without a cursor.
 const noCursor = -1
 
 // atproto is @atproto/sync that follows a stream. Owned by the test.
@@ -141,8 +141,8 @@ func (f *vector) handed(t *testing.T, seq int64) (list []map[string]any) {
 	return append(list, b)
 }
 
-// TestAtprotoDecodesAll is section 11 and case 1: all vectors, live after the
-// empty cursor that this client sends, and replayed after one that it has.
+// TestAtprotoDecodesAll is section 11 and case 1: all vectors, live without a
+// cursor, and replayed after one.
 func TestAtprotoDecodesAll(t *testing.T) {
 	v, s := readVectors(t), startSource(t, 1)
 	list := v.messages(t)
@@ -152,7 +152,7 @@ func TestAtprotoDecodesAll(t *testing.T) {
 	p.Await(t, 1)
 	all := s.publishAll(list)
 	live.want(all)
-	if got := p.Targets()[0]; got != subscribePath+"?cursor=" {
+	if got := p.Targets()[0]; got != subscribePath {
 		t.Errorf("case 1: it asked for %s", got)
 	}
 	startAtproto(t, v, s.url(), 1, v.Signer.DIDKey).want(all) // F21, F24: after the cursor
@@ -180,15 +180,15 @@ func TestAtprotoResumes(t *testing.T) {
 	resumes(t, v, s, p, breaks{
 		want:  a.want,
 		ended: func() { a.lost() },
-		again: func() { a.take("again") },
+		again: func() {}, // it does not report a new connection
 	})
-	wantTargets(t, p, subscribePath+"?cursor=", subscribePath+"?cursor=")
+	wantTargets(t, p, subscribePath, subscribePath+"?cursor=")
 }
 
 // lost takes the end of a connection that it means to make again.
 func (a *atproto) lost() {
 	a.t.Helper()
-	if l := a.take("lost"); l.Code != "EWSABNORMALCLOSE" && l.Code != "ECONNRESET" {
+	if l := a.take("lost"); l.Code != "1006" && l.Code != "ECONNRESET" {
 		a.t.Fatalf("F48: lost with %v", l.Code)
 	}
 }
@@ -205,12 +205,13 @@ func TestAtprotoRelayRestarts(t *testing.T) {
 	a.want(first)
 	s = restart(t, s, dir)
 	a.lost()
-	for l := a.event(); l.Event != "again"; l = a.event() { // tries while nobody listened
-		if l.Event != "lost" {
-			t.Fatalf("got %+v", l)
-		}
+	second := s.publishAll(all)
+	l := a.event()
+	for l.Event == "lost" { // tries while nobody listened
+		l = a.event()
 	}
-	a.want(s.publishAll(all))
+	same(t, second[0].Name, l.Message, second[0].typed(second[0].seq))
+	a.wantAfter(second, second[1:])
 }
 
 // TestAtprotoNotices is F22, F23 and case 5: an error frame reaches the

@@ -11,12 +11,12 @@ var clients = nodetest.Packages{
 	Variable: "SLUICE_CLIENTS",
 	Names: []string{
 		"@skyware/firehose@0.5.2",
-		"ws@8.23.0",
-		"@atproto/sync@0.1.40",
-		"@atproto/xrpc-server@0.10.21",
+		"ws@8.23.4",
+		"@atproto/sync@0.4.11",
+		"@atproto/xrpc-server@0.13.25",
 		"@ipld/dag-cbor@10.0.2",
 	},
-	Before: "2026-11-20", // after the newest of them
+	Before: "2027-01-09", // after the newest of them
 }
 
 // line is what a script saw: one kind of all that they print.

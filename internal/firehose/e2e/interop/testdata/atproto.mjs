@@ -35,8 +35,6 @@ const firehose = new Firehose({
 		const cause = /** @type {{message?: string, error?: string, code?: string} | undefined} */ (error.cause);
 		print({ event: "error", text: error.message, cause: cause?.message, name: cause?.error, code: cause?.code });
 	},
-	onReconnectError: (/** @type {{code?: string}} */ error) => print({ event: "lost", code: error.code }),
-	onReconnect: () => print({ event: "again" }),
 	subscriptionReconnectDelay: 300,
 	maxReconnectSeconds: 1,
 });
@@ -44,6 +42,10 @@ const firehose = new Firehose({
 // What it has decoded and validated is told before its runner sorts it by
 // account, after which there is no order over all.
 const stream = firehose["sub"];
+// Firehose has no option that reports a lost connection, but its subscription has.
+stream.opts.onReconnectError = (/** @type {{code?: number, cause?: {code?: string}}} */ error) => {
+	print({ event: "lost", code: String(error.cause?.code ?? error.code) });
+};
 firehose["sub"] = {
 	async *[Symbol.asyncIterator]() {
 		for await (const message of stream) {
