@@ -26,15 +26,15 @@ var (
 // The frameworks that the manual has settings for.
 var (
 	VercelAISDK = Framework{"Vercel AI SDK", nodetest.Packages{
-		Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
-		Names: []string{"ai@7.0.173", "@ai-sdk/otel@1.0.173", "@ai-sdk/anthropic@4.0.105", "@opentelemetry/sdk-node@0.301.2"},
+		Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
+		Names: []string{"ai@7.1.25", "@ai-sdk/otel@1.0.196", "@ai-sdk/anthropic@4.0.129", "@opentelemetry/sdk-node@0.303.0"},
 	}, vercelScript}
 
 	LangChain = Framework{"LangChain", nodetest.Packages{
-		Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
+		Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
 		Names: []string{
-			"langchain@1.6.2", "@langchain/core@1.4.0", "@langchain/anthropic@1.6.0",
-			"@arizeai/openinference-instrumentation-langchain@4.2.1", "@opentelemetry/sdk-node@0.301.2",
+			"langchain@1.6.16", "@langchain/core@1.5.7", "@langchain/anthropic@1.6.12",
+			"@arizeai/openinference-instrumentation-langchain@4.2.1", "@opentelemetry/sdk-node@0.303.0",
 		},
 	}, langChainScript}
 )
