@@ -1,7 +1,7 @@
 // Package js holds the JavaScript client, for Go programs that serve it to web
 // pages. The relay serves it as /client.mjs.
 //
-// The client is client.mjs: one ES module without dependencies, for Node 22,
+// The client is client.mjs: one ES module without dependencies, for Node 26,
 // Bun, Deno, workerd and browsers. client.d.mts declares and documents its API.
 // "make dist" packs both for npm.
 //

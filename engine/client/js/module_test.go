@@ -11,8 +11,8 @@ import (
 // covers the rest of the client.
 func runNode(t *testing.T, args ...string) {
 	t.Helper()
-	if exec.Command("node", "-e", "process.getBuiltinModule('fs')").Run() != nil {
-		t.Skip("Node 20.16 or later is not installed")
+	if exec.Command("node", "-e", "assert(parseInt(process.versions.node) >= 26)").Run() != nil {
+		t.Skip("Node 26 or later is not installed")
 	}
 	out, err := exec.CommandContext(t.Context(), "node", args...).CombinedOutput()
 	if err != nil || string(out) != "passed\n" {
@@ -78,12 +78,12 @@ func TestTheWindowOnASimulatedClock(t *testing.T) {
 
 // Covers R4610, R4611, R4612.
 func TestAKeptTokenStandsInOnlyForItsOwnUser(t *testing.T) {
-	runNode(t, "--no-warnings", "testdata/keptoken.mjs")
+	runNode(t, "testdata/keptoken.mjs")
 }
 
 // Covers R4613.
 func TestACommandsTimeStartsAgainWithEachStep(t *testing.T) {
-	runNode(t, "--no-warnings", "testdata/slowcommand.mjs")
+	runNode(t, "testdata/slowcommand.mjs")
 }
 
 // Covers R2763, R4760.
@@ -98,7 +98,7 @@ func TestBunsLimitOfRequestsIsNamed(t *testing.T) {
 
 // Covers R4760.
 func TestAWatchYieldsAtAPauseAndInAnOutage(t *testing.T) {
-	runNode(t, "--no-warnings", "testdata/watch.mjs")
+	runNode(t, "testdata/watch.mjs")
 }
 
 // Covers R2755.

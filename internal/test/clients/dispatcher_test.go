@@ -19,8 +19,8 @@ import (
 
 // undiciCopies are what a Node program may import. Each treats the global dispatcher in its own way.
 var undiciCopies = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
-	Names: []string{"undici6@npm:undici@6.29.1", "undici7@npm:undici@7.30.2", "undici8@npm:undici@8.12.4"},
+	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
+	Names: []string{"undici6@npm:undici@6.29.1", "undici7@npm:undici@7.30.2", "undici8@npm:undici@8.14.1"},
 }
 
 // undiciHost is the relay's name. Only the proxies and some dispatchers know it.
@@ -138,9 +138,9 @@ func TestNodeLeavesTheWayToTheProgramsProxyAgent(t *testing.T) {
 	})
 }
 
-// Covers R4101.
+// Covers R4101. Node ignores a global dispatcher that undici 6 has set.
 func TestNodesTunnelHasTheTLSSettingsOfTheProgramsAgent(t *testing.T) {
-	forEachUndici(t, "undici6 undici8", func(t *testing.T, p *undiciProgram) {
+	forEachUndici(t, "undici7 undici8", func(t *testing.T, p *undiciProgram) {
 		p.work(p.url, "DISPATCHER=knowing")
 		d := p.run(p.url, "DISPATCHER=distrustful")
 		d.begin("sessions", nil)

@@ -25,16 +25,16 @@ import (
 
 // The versions that docs/clients.md names.
 const (
-	oldestNode     = "22.3.0"
+	oldestNode     = "26.1.0"
 	newestNode     = "26.10.0"
 	denoVersion    = "2.8.0"
-	workerdVersion = "1.20261119.1"
-	viteVersion    = "8.3.8"
+	workerdVersion = "1.20270101.1"
+	viteVersion    = "8.4.6"
 )
 
 // hostTools have their versions apart, so that "make check-js" does not install them.
 var hostTools = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
+	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
 	Names: []string{"workerd@" + workerdVersion, "vite@" + viteVersion},
 }
 

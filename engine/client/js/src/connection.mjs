@@ -78,7 +78,7 @@ export class Connection {
 				this.#end.reject(error);
 			}
 		};
-		socket.onerror = () => this.#end.resolve(); // Node 22 fires no close after it
+		socket.onerror = () => this.#end.resolve(); // does not rely on a close event to follow
 		socket.onclose = ({ code }) => {
 			this.#disconnect.closeCode = code;
 			this.#end.resolve();

@@ -9,14 +9,12 @@ import { Deadline, deferred } from "./time.mjs";
 
 /**
  * Returns the dispatcher behind Node's fetch and WebSocket, which may come from any copy of undici in the program.
- * Version 8 has a new interface and a new key. Under the old key it leaves a wrapper, which an older Node needs around each of its dispatchers.
- * @returns {{dispatcher: any, Wrapper?: any}}
+ * Node's own is version 8, which reads only this key.
+ * @returns {any}
  */
 function globalDispatcher() {
 	void globalThis.Response; // loads Node's own undici
-	const [old, current] = [1, 2].map((version) => /** @type {any} */ (globalThis)[Symbol.for(`undici.globalDispatcher.${version}`)]);
-	if (parseInt(runtime?.versions?.undici ?? "") >= 8) return { dispatcher: current };
-	return old?.constructor?.name.includes("Dispatcher1Wrapper") ? { dispatcher: current, Wrapper: old.constructor } : { dispatcher: old };
+	return /** @type {any} */ (globalThis)[Symbol.for("undici.globalDispatcher.2")];
 }
 
 /** Returns a member that undici keeps under a symbol. @param {any} dispatcher @param {string} name */
@@ -27,13 +25,13 @@ function memberOf(dispatcher, name) {
 
 /** Returns the options of a direct request or socket. @param {URL} relay @returns {Json} */
 export function directRoute(relay) {
-	const { dispatcher, Wrapper } = globalDispatcher();
+	const dispatcher = globalDispatcher();
 	// Without this option, Bun would send even a request for loopback to HTTP_PROXY.
 	if (relay.protocol !== "http:" || dispatcher?.constructor?.name !== "EnvHttpProxyAgent") return { proxy: false };
 	// So would NODE_USE_ENV_PROXY. Node exports no Agent, but this dispatcher has one for the hosts in NO_PROXY.
 	const agent = memberOf(dispatcher, "no proxy agent");
 	demand(agent, "this EnvHttpProxyAgent offers no direct connection, and would send the token through HTTP_PROXY: use https");
-	return { dispatcher: Wrapper ? new Wrapper(agent) : agent };
+	return { dispatcher: agent };
 }
 
 /** The way through the proxy that the environment names for the relay. */
@@ -55,16 +53,15 @@ export class Detour {
 	route() {
 		if ("Bun" in globalThis) return { proxy: this.proxy.href }; // left to itself, Bun would misread the proxy's login
 		// Node's dispatcher is an Agent unless the program, or NODE_USE_ENV_PROXY, has chosen a way of its own.
-		const { dispatcher, Wrapper } = globalDispatcher();
+		const dispatcher = globalDispatcher();
 		const kind = dispatcher?.constructor?.name;
 		this.isUsed = kind === "Agent" || kind === "EnvHttpProxyAgent";
 		if (kind !== "Agent") return {};
 		if (!this.#dispatcher) {
 			const settings = memberOf(dispatcher, "options")?.connect;
-			const agent = new dispatcher.constructor({
+			this.#dispatcher = new dispatcher.constructor({
 				connect: (/** @type {unknown} */ _, /** @type {Function} */ done) => void this.#tunnel(settings).then((socket) => done(null, socket), (error) => done(error, null)),
 			});
-			this.#dispatcher = Wrapper ? new Wrapper(agent) : agent;
 		}
 		return { dispatcher: this.#dispatcher };
 	}
