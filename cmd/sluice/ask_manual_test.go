@@ -108,8 +108,8 @@ func TestAskInACIJob(t *testing.T) {
 }
 
 var frameworks = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2026-12-26",
-	Names: []string{"@openai/agents@0.20.0", "@langchain/langgraph@1.7.5", "@langchain/core@1.5.1", "@anthropic-ai/claude-agent-sdk@0.3.358", "zod@4.6.7"},
+	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
+	Names: []string{"@openai/agents@0.20.0", "@langchain/langgraph@1.8.3", "@langchain/core@1.5.7", "@anthropic-ai/claude-agent-sdk@0.3.362", "zod@4.7.4"},
 }
 
 // recipePreludes define what each recipe takes from the reader's program. Its tool

@@ -18,7 +18,7 @@ const clientsVariable = "SLUICE_CLIENTS"
 // BrowserDriver is what a script needs to control the browser of OpenBrowser, to
 // check a page's accessibility, and to be a client of the relay.
 var BrowserDriver = Packages{
-	Variable: clientsVariable, Names: []string{"playwright-core@1.65.1", "axe-core@4.14.1", "ws@8.23.0"}, Before: "2026-11-20",
+	Variable: clientsVariable, Names: []string{"playwright-core@1.66.1", "axe-core@4.14.2", "ws@8.23.4"}, Before: "2027-01-09",
 }
 
 // Chromium returns the path of the browser. It skips the test if the browser is

@@ -27,10 +27,10 @@ func TestMain(m *testing.M) {
 // packages are the browser's driver, followed by those that the manual installs
 // for Hono.
 var packages = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2026-11-20",
+	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
 	Names: []string{
-		"playwright-core@1.65.1", "ai@7.0.173", "@ai-sdk/react@4.0.177", "react@19.3.1", "react-dom@19.3.1",
-		"zod@4.6.7", "hono@4.13.19", "@hono/node-server@2.1.9", "jose@6.2.18", "esbuild@0.28.2",
+		"playwright-core@1.66.1", "ai@7.1.25", "@ai-sdk/react@4.0.217", "react@19.3.1", "react-dom@19.3.1",
+		"zod@4.7.4", "hono@5.0.9", "@hono/node-server@2.2.0", "jose@6.3.3", "esbuild@0.28.2",
 	},
 }
 

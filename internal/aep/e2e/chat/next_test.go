@@ -13,10 +13,10 @@ import (
 // nextPackages are the browser's driver, followed by those that the manual
 // installs for Next.js.
 var nextPackages = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2026-12-20",
+	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
 	Names: []string{
-		"playwright-core@1.65.1", "next@16.5.3", "ai@7.0.173", "@ai-sdk/react@4.0.177",
-		"react@19.3.1", "react-dom@19.3.1", "zod@4.6.7", "jose@6.2.18",
+		"playwright-core@1.66.1", "next@16.5.3", "ai@7.1.25", "@ai-sdk/react@4.0.217",
+		"react@19.3.1", "react-dom@19.3.1", "zod@4.7.4", "jose@6.3.3",
 	},
 }
 

@@ -27,7 +27,7 @@ const (
 
 // clients are the packages (section 10 of the contract).
 var clients = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Names: []string{"ws@8.23.0"}, Before: "2026-11-20",
+	Variable: "SLUICE_CLIENTS", Names: []string{"ws@8.23.4"}, Before: "2027-01-09",
 }
 
 // settings are what a script is told.

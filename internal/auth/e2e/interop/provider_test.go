@@ -18,7 +18,7 @@ const (
 )
 
 var (
-	packages   = nodetest.Packages{Variable: "SLUICE_CLIENTS", Names: []string{"oidc-provider@9.13.3"}, Before: "2026-11-20"}
+	packages   = nodetest.Packages{Variable: "SLUICE_CLIENTS", Names: []string{"oidc-provider@9.17.0"}, Before: "2027-01-09"}
 	algorithms = []string{"RS256", "PS256", "ES256", "EdDSA", "Ed25519"}
 )
 
