@@ -358,7 +358,7 @@ test-recipes: ## run the recipes of docs/reference/ask.md with the real framewor
 
 .PHONY: test-mutations
 test-mutations: TIMEOUT = 30m
-test-mutations: ## drop each check of access, approval and totals in turn; a test must fail (needs Node 22 and Python, or micromamba)
+test-mutations: ## drop each check of access, approval and totals in turn; a test must fail (needs Node and Python, or micromamba)
 	.ci/node .ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/test/mutations -mutations.run
 
 .PHONY: check
@@ -473,7 +473,7 @@ conformance: sluice $(NATS) ## run the public live checker against bin/sluice (n
 
 # RUN=/node chooses a client.
 .PHONY: test-own-clients
-test-own-clients: bun ## run one suite against the clients for Go, JavaScript and Python (needs npm; Node 22 and Python, or micromamba)
+test-own-clients: bun ## run one suite against the clients for Go, JavaScript and Python (needs npm; Node and Python, or micromamba)
 	PATH='$(abspath $(PEERS))/node_modules/.bin':"$$PATH" SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/node .ci/python $(GO) test -count=1 -timeout $(TIMEOUT) $(CLIENT_FLAGS) -run '$(value RUN)' ./internal/test/clients/...
 
@@ -500,7 +500,7 @@ RUN ?= .
 
 .PHONY: test-agents
 test-agents: TIMEOUT = 20m
-test-agents: sluice $(NATS) ## run real coding agents offline against the adapter (needs Linux namespaces, tmux, ip, Chromium, Node 22 or micromamba)
+test-agents: sluice $(NATS) ## run real coding agents offline against the adapter (needs Linux namespaces, tmux, ip, Chromium, Node or micromamba)
 	$(WITH_NATS) AGENTS='$(AGENTS)' AGENTS_PREFIX='$(AGENTS_PREFIX)' SLUICE_BIN='$(CURDIR)/bin/sluice' SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/agents $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '$(value RUN)' ./internal/adapter/e2e/agents
 

@@ -41,7 +41,7 @@ bench-distance: build peers ## measure slow disks, a distant NATS and far links 
 bench-age: build nats-peer ## measure a full history beside an empty one, full buffers, a cold file and an idle relay (6 minutes, 3 GB)
 	bin/sluicebench age $(COMMON) --rounds $(ROUNDS)
 
-# Puts Node 22 and Python on a command's PATH, as far as they can be installed.
+# Puts Node and Python on a command's PATH, as far as they can be installed.
 WITH_RUNTIMES = $$(for script in .ci/node .ci/python; do $$script true >&2 && echo $$script; done)
 
 .PHONY: bench-users

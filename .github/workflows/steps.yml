@@ -55,10 +55,10 @@ jobs:
           persist-credentials: false
           # Some tests build an earlier release.
           fetch-depth: 0
-      # Debian's Node is too old for the coding agents.
+      # Debian's Node is too old.
       - uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 26
           package-manager-cache: false
       - name: Install micromamba for Kubernetes' tools
         if: matrix.step == 'slow-install'

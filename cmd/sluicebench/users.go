@@ -17,7 +17,7 @@ const usersHelp = `Measures the relay with the settings of "sluice init" or "slu
 
 The servers are sluice, nats and centrifugo, and in the first row sluice-no-delay.
 --base adds base to the first four rows, and --base-tree to those of the clients.
-For those, run it in the checkout, with go, Node 22, and python3 with websockets on
+For those, run it in the checkout, with go, Node 26, and python3 with websockets on
 PATH. The report is written to users.md in the --out directory.
 
    sluicebench users --base old/sluice --only large-1mb,sluice,base

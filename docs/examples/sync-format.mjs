@@ -1,4 +1,4 @@
-// The keys, envelopes and files of docs/protocols/sync-format.md, for Node 20 or later.
+// The keys, envelopes and files of docs/protocols/sync-format.md, for Node.
 import assert from "node:assert/strict";
 import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync, randomBytes } from "node:crypto";
 

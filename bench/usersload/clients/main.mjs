@@ -181,7 +181,7 @@ async function follow(connection) {
 	console.log("ready");
 }
 
-if (parseInt(process.versions.node) < 22) exitWithout("Node 22");
+if (parseInt(process.versions.node) < 26) exitWithout("Node 26");
 /** @type {Record<string, () => Promise<Connection>>} */
 const connectors = { sluice: connectSluice, nats: connectJetStream, centrifugo: connectCentrifugo };
 const connection = await connectors[kind]();

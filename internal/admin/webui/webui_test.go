@@ -5,13 +5,13 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 )
 
 // Covers R4032.
 func TestModules(t *testing.T) {
-	if exec.Command("node", "-e", "[].toReversed()").Run() != nil {
-		t.Skip("Node 20 or later is not installed")
-	}
+	nodetest.Need(t)
 	dir := t.TempDir()
 	if err := errors.Join(page().Write(dir+"/assets"), os.CopyFS(dir+"/testdata", os.DirFS("testdata"))); err != nil {
 		t.Fatal(err)

@@ -27,9 +27,7 @@ func TestMarkdownReaderLosesNoText(t *testing.T) {
 // runOnAssets runs a script of testdata beside the page's modules, and decodes what it prints.
 func runOnAssets(t *testing.T, script string, result any, args ...string) {
 	t.Helper()
-	if exec.Command("node", "-e", "[].toSorted()").Run() != nil {
-		t.Skip("Node 20 or later is not installed")
-	}
+	nodetest.Need(t)
 	dir := t.TempDir()
 	fixture.NoError(t, board.Page().Write(filepath.Join(dir, "assets")))
 	fixture.NoError(t, os.CopyFS(filepath.Join(dir, "testdata"), os.DirFS("testdata")))

@@ -16,6 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
 	"github.com/sluice-relay/sluice/internal/testrig/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 )
 
 // The example for Node reproduces every vector of docs/protocols/sync-format.md. Covers D10.
@@ -74,9 +75,7 @@ func wantAttachment(t *testing.T, dir, blob string, want []byte) {
 // runNode runs a script of testdata with the word list as its input.
 func runNode(t *testing.T, script string, args ...string) string {
 	t.Helper()
-	if err := exec.Command("node", "-e", "fetch").Run(); err != nil {
-		t.Skipf("this test needs Node 20 or later: %v", err)
-	}
+	nodetest.Need(t)
 	cmd := exec.CommandContext(cmdtest.Context(t), "node", append([]string{filepath.Join("testdata", script)}, args...)...)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(wordList(t)), t.Output()
 	out, err := cmd.Output()

@@ -177,7 +177,7 @@ func TestEdgeNode(t *testing.T) {
 	t.Parallel()
 	e := startEdge(t)
 	event := relaytest.Padded("s", 0, "", 300_000).JSON()
-	cmd := program(t, "node", "--experimental-websocket", "testdata/edge.mjs", e.front, testToken)
+	cmd := program(t, "node", "testdata/edge.mjs", e.front, testToken)
 	cmd.Env, cmd.Stdin = append(os.Environ(), "NODE_EXTRA_CA_CERTS="+e.caFile), strings.NewReader(event)
 	if got := output(t, cmd); got != "socket "+event+"\nclosed true\nstream "+event+"\n" {
 		t.Errorf("got %d bytes: %.200s", len(got), got)

@@ -30,7 +30,7 @@ var (
 	exampleTools = regexp.MustCompile(`\b(cmp|curl|gzip|jq|node|openssl|python3)\s`)
 	// tooOld reports whether an interpreter lacks what the examples use.
 	tooOld = map[string]func() bool{
-		"node":    cachedFailure("node", "--experimental-websocket", "-e", "WebSocket, process.getBuiltinModule('fs')"),
+		"node":    cachedFailure("node", "-e", "assert(parseInt(process.versions.node) >= 26)"),
 		"python3": cachedFailure("python3", "-c", "import sys; assert sys.version_info >= (3, 10)"),
 	}
 )
@@ -70,7 +70,7 @@ func NewRunner(t *testing.T, env ...string) *Runner {
 	r.Env = []string{"TEST_BINARY=" + cmdtest.Binary(t), "HOME=" + r.Dir, "PATH=" + r.Dir + "/bin:" + os.Getenv("PATH")}
 	defaults := []string{
 		"AEP_HOST=127.0.0.1", "AEP_PORT=8787", "SLUICE_ADMIN=127.0.0.1:8788", "SLUICE_URL=http://127.0.0.1:8787",
-		"PYTHONUNBUFFERED=1", "NODE_OPTIONS=--experimental-websocket --no-warnings", "GORACE=atexit_sleep_ms=0",
+		"PYTHONUNBUFFERED=1", "GORACE=atexit_sleep_ms=0",
 	}
 	for _, variable := range append(defaults, env...) {
 		r.Env = append(r.Env, r.Rewrite(variable))

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -20,19 +19,15 @@ import (
 type Packages struct {
 	// Variable names the environment variable that says where they are installed.
 	Variable string
-	// Names are the packages as npm takes them, "ws@8.23.0".
+	// Names are the packages as npm takes them, "ws@8.23.4".
 	Names []string
 	// Before is a date that pins transitive dependencies: npm ignores later
 	// releases.
 	Before string
 }
 
-const (
-	// leastNode is the first major version of Node that runs all of them.
-	leastNode = 20
-	// installTime bounds the installation, which takes 20 s.
-	installTime = 3 * time.Minute
-)
+// installTime bounds the installation, which takes 20 s.
+const installTime = 3 * time.Minute
 
 // unreachable lists npm's error codes for an unreachable registry.
 var unreachable = []string{
@@ -50,6 +45,7 @@ func (p Packages) Modules(t testing.TB) string {
 	if dir == "" {
 		t.Skipf("%s is not set: run make test-clients", p.Variable)
 	}
+	Need(t)
 	result := p.installOnce(dir)
 	if result.skip != "" {
 		t.Skip(result.skip)
@@ -92,8 +88,8 @@ func (p Packages) home(dir string) string {
 
 // install installs the packages unless they are already present.
 func (p Packages) install(dir, home string) installed {
-	if reason := lacks(); reason != "" {
-		return installed{skip: reason}
+	if _, err := exec.LookPath("npm"); err != nil {
+		return installed{skip: "npm is not installed"}
 	}
 	home, err := filepath.Abs(home)
 	if err != nil {
@@ -118,24 +114,6 @@ func (p Packages) install(dir, home string) installed {
 		return installed{err: err}
 	}
 	return installed{modules: filepath.Join(home, "node_modules")}
-}
-
-// lacks says what is missing on this machine, if anything is.
-func lacks() string {
-	for _, name := range []string{"node", "npm"} {
-		if _, err := exec.LookPath(name); err != nil {
-			return name + " is not installed"
-		}
-	}
-	version, err := exec.Command("node", "--version").Output()
-	if err != nil {
-		return "node does not run: " + err.Error()
-	}
-	major, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(string(version)), "v"), ".")
-	if n, err := strconv.Atoi(major); err != nil || n < leastNode {
-		return "node " + strings.TrimSpace(string(version)) + " is too old"
-	}
-	return ""
 }
 
 // npm installs the packages in dir. No script of theirs is run.

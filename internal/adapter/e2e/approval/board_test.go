@@ -34,9 +34,7 @@ type card struct {
 
 // openPage skips the test if Node is missing.
 func openPage(t *testing.T) *page {
-	if exec.Command("node", "-e", "[].toSorted()").Run() != nil {
-		t.Skip("Node 20 or later is not installed, so the board is not tested")
-	}
+	nodetest.Need(t)
 	dir := t.TempDir()
 	fixture.NoError(t, board.Page().Write(filepath.Join(dir, "assets")))
 	fixture.NoError(t, os.CopyFS(filepath.Join(dir, "testdata"), os.DirFS("testdata")))

@@ -63,9 +63,7 @@ type shown struct {
 
 // onBoard returns, for each session, what is shown after each event.
 func onBoard(t *testing.T, sessions ...[]json.RawMessage) (all [][]shown) {
-	if exec.Command("node", "-e", "[].toSorted()").Run() != nil {
-		t.Skip("Node 20 or later is not installed")
-	}
+	nodetest.Need(t)
 	dir := t.TempDir()
 	assets, file := filepath.Join(dir, "assets"), filepath.Join(dir, "events.json")
 	fixture.NoError(t, board.Page().Write(assets))

@@ -3,7 +3,7 @@
 // Those workers use Hono; the files named next* test the example in Next.js.
 // The files named package* test the client's entry points without a browser.
 //
-// It has only tests. Those that run scripts need Node 22, and skip outside
+// It has only tests. Those that run scripts need Node, and skip outside
 // "make test-clients". With SLUICE_SLOW=1, the test in Chromium waits as long
 // for a dead worker and for a deploy as the example does, and the app of
 // Next.js is run as well as built. Everything listens on loopback.

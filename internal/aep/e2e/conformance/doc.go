@@ -10,8 +10,7 @@
 //
 // The checker is a program of its own project and is not kept here. "make
 // conformance" fetches it and sets AEP_LIVE_JS to its path and SLUICE_BIN to
-// the binary; without them the tests are skipped. Node 22 runs it; Node 20
-// with its flag for WebSocket does too.
+// the binary; without them the tests are skipped. Node runs it.
 //
 // Thread rule: tests only. Each case starts a relay process on a port of its
 // own and ends it with SIGTERM, after which it must exit with 0 (R464).

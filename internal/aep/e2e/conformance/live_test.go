@@ -2,13 +2,11 @@ package conformance
 
 import (
 	"encoding/json"
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -135,7 +133,7 @@ func check(t *testing.T, args []string) (report, string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "report.json")
 	args = append(args, "--json", file)
-	cmd := exec.CommandContext(t.Context(), "node", append(nodeArgs(t), args...)...)
+	cmd := exec.CommandContext(t.Context(), "node", append([]string{need(t, "AEP_LIVE_JS")}, args...)...)
 	cmd.Env = append(os.Environ(), "NODE_EXTRA_CA_CERTS="+overtls.CAFile(t))
 	output, runErr := cmd.CombinedOutput()
 	text, err := os.ReadFile(file)
@@ -150,25 +148,4 @@ func check(t *testing.T, args []string) (report, string) {
 		t.Errorf("the checker ended with %v", runErr)
 	}
 	return r, string(output)
-}
-
-// nodeArgs returns the arguments that run the checker. It uses the global
-// WebSocket, which Node has had behind a flag since 20.10 and without one
-// since 22.
-func nodeArgs(t *testing.T) []string {
-	t.Helper()
-	checker := need(t, "AEP_LIVE_JS")
-	version, err := exec.CommandContext(t.Context(), "node", "--version").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	major, _, _ := strings.Cut(strings.TrimPrefix(string(version), "v"), ".")
-	n, err := strconv.Atoi(major)
-	if err != nil || n < 20 {
-		t.Fatal(fmt.Errorf("node %s is too old", strings.TrimSpace(string(version))))
-	}
-	if n < 22 {
-		return []string{"--experimental-websocket", checker}
-	}
-	return []string{checker}
 }

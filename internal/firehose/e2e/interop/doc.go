@@ -13,7 +13,7 @@
 // "make test-clients" sets SLUICE_CLIENTS to a directory in
 // which npm installs the packages once, at versions that are pinned here; the
 // packages that they need are pinned by a date. Without the variable, without
-// Node 20 or npm, or without a registry that answers, the tests are skipped. A
+// Node or npm, or without a registry that answers, the tests are skipped. A
 // registry that answers and has no such version is a failure.
 //
 // Each client is a script in testdata that runs in its own process and prints

@@ -1,6 +1,5 @@
 // Scenarios for the words that a card shows above its question.
 import assert from "node:assert/strict";
-import WebSocket from "ws";
 import { connect, permission } from "./agent.mjs";
 import { relay, until } from "./setup.mjs";
 import { awaitText, card, checkAccessible, openBoard } from "./tab.mjs";
@@ -142,7 +141,6 @@ export async function wordsBelongToTheirCall() {
 
 // Covers R2832 and R2836.
 export async function aClientsQuestionHasItsRun() {
-	if (!("WebSocket" in globalThis)) Object.assign(globalThis, { WebSocket }); // Node 20 has none
 	const source = await (await fetch(`${relay}/client.mjs`)).text();
 	const client = await import(`data:text/javascript,${encodeURIComponent(source)}`);
 	const sluice = client.connect({ url: relay, token: "secret-blue", agent: "support" });

@@ -174,7 +174,6 @@ export const alone = {
 		const { opened, open } = gate();
 		app.generate = () => chunks(opened);
 		const held = await postAndHold(app);
-		process.removeAllListeners("warning"); // Node 22 calls these timers experimental, and any output on stderr fails the test
 		mock.timers.enable({ apis: ["setTimeout"] });
 		try {
 			open();

@@ -1,11 +1,7 @@
 // Unpacks the client's package here, so that the cases import it by its name, and runs them. It prints each failure.
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 
 const { root, cases, only } = JSON.parse(process.argv[2]);
-if (typeof WebSocket !== "function") { // Node 20
-	const { status } = spawnSync(process.execPath, ["--experimental-websocket", "--no-warnings", ...process.argv.slice(1)], { stdio: "inherit" });
-	process.exit(status);
-}
 setInterval(() => console.log('"busy"'), 10_000); // the Go test gives up on a silent script
 execFileSync(`${root}/.ci/packaging/npm`, ["0.0.1", "."]);
 execFileSync("tar", ["-xzf", "sluice-relay-client-0.0.1.tgz", "--strip-components=1"]);

@@ -4,7 +4,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 
-// The package prints advice for production, and for Node 20.
+// The package prints advice for production.
 console.info = console.warn = () => {};
 // @ts-expect-error -- the package ships no types
 const { default: Provider } = await import("oidc-provider");
