@@ -56,6 +56,11 @@ func TestARuntimeWithoutWebSocketIsNamed(t *testing.T) {
 	runNode(t, "testdata/nosocket.mjs")
 }
 
+// Covers R4602.
+func TestAnOldNodeIsRefused(t *testing.T) {
+	runNode(t, "testdata/oldnode.mjs")
+}
+
 // R3342
 func TestAStreamReconnectsWhenABrowserComesOnline(t *testing.T) {
 	runNode(t, "testdata/online.mjs")

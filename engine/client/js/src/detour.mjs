@@ -7,6 +7,12 @@ import { Deadline, deferred } from "./time.mjs";
 
 /** @import { Json } from "./values.mjs" */
 
+/** An older Node ignores the routes below, so a token could take the wrong way. */
+export function demandCurrentNode() {
+	const isOld = parseInt(runtime?.versions?.undici ?? "") < 8;
+	demand(!isOld, "this Node is too old: use Node 26 or later");
+}
+
 /**
  * Returns the dispatcher behind Node's fetch and WebSocket, which may come from any copy of undici in the program.
  * Node's own is version 8, which reads only this key.
