@@ -22,7 +22,7 @@ require (
 	github.com/klauspost/compress v1.21.1
 	github.com/mattn/go-isatty v0.0.24
 	github.com/nats-io/nats.go v1.56.0
-	github.com/nats-io/nkeys v1.0.0
+	github.com/nats-io/nkeys v0.5.1 // v1 would break importers of our client that also import nats-server 2.15
 	github.com/oklog/ulid/v2 v2.1.2
 	github.com/panjf2000/gnet/v2 v2.10.2
 	github.com/pelletier/go-toml/v2 v2.4.3
