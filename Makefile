@@ -77,8 +77,8 @@ run: sluice ## build and run the relay: bin/sluice serve
 demo: sluice ## run a relay and simulated agents to answer on the board, until Ctrl-C
 	@.ci/demo
 
-# nats-server is built once, outside go.mod. Later versions need a newer Go.
-NATS_VERSION := v2.14.10
+# nats-server is built once, outside go.mod.
+NATS_VERSION := v2.15.4
 NATS := $(or $(SLUICE_NATS_SERVER),bench/out/nats-$(NATS_VERSION)/nats-server)
 WITH_NATS = SLUICE_NATS_SERVER='$(abspath $(NATS))'
 
