@@ -72,7 +72,7 @@ func TestAGoalIsAgainstTheBestRival(t *testing.T) {
 
 func TestAWideTableIsTransposed(t *testing.T) {
 	s := Sample{Key: Key{"load", "a"}, Round: 1}
-	for _, name := range strings.Split("abcdefgh", "") {
+	for name := range strings.SplitSeq("abcdefgh", "") {
 		s.Values = append(s.Values, Measure{name, Count}.Of(12345))
 	}
 	r := Run{Benchmarks: []*Benchmark{{Samples: []Sample{s}}}}

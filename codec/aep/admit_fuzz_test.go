@@ -123,8 +123,7 @@ func FuzzEvent(f *testing.F) {
 			t.Fatal("input modified")
 		}
 		if err != nil {
-			var broken *EnvelopeError
-			if !errors.As(err, &broken) {
+			if _, ok := errors.AsType[*EnvelopeError](err); !ok {
 				t.Fatal(err)
 			}
 			return

@@ -176,8 +176,7 @@ func Reason(err error) string {
 			return r.word
 		}
 	}
-	var syntax *dagcbor.SyntaxError
-	if errors.As(err, &syntax) {
+	if _, ok := errors.AsType[*dagcbor.SyntaxError](err); ok {
 		return "bad_cbor"
 	}
 	return "other"

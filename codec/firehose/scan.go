@@ -189,8 +189,7 @@ func (s *Scanner) AppendJSON(dst, message []byte) ([]byte, error) {
 	}
 	out, err = s.cbor.AppendJSON(append(out, `,"body":`...), message[bodyStart:])
 	if err != nil {
-		var syntax *dagcbor.SyntaxError
-		if errors.As(err, &syntax) {
+		if syntax, ok := errors.AsType[*dagcbor.SyntaxError](err); ok {
 			err = &dagcbor.SyntaxError{Offset: syntax.Offset + bodyStart, Err: syntax.Err}
 		}
 		return dst, err

@@ -226,7 +226,7 @@ func FuzzParseCredential(f *testing.F) {
 			if !errors.As(err, &fault) || id != nil || normal != "" || fault.Word < 0 || fault.Word > 24 {
 				t.Fatalf("%v, %v", id, err)
 			}
-			for _, word := range strings.Fields(text) {
+			for word := range strings.FieldsSeq(text) {
 				if len(word) > 12 && strings.Contains(err.Error(), word) {
 					t.Fatalf("%q is in %v", word, err)
 				}

@@ -82,7 +82,7 @@ func cut(b []byte, size int) (pieces [][]byte) {
 // bytesOf decodes the notation of testdata.
 func bytesOf(t testing.TB, text string) (b []byte) {
 	t.Helper()
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		digits, times, repeated := strings.Cut(word, "*")
 		n := 1
 		if repeated {

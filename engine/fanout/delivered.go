@@ -2,6 +2,7 @@ package fanout
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -115,9 +116,7 @@ func (m *Member) foldPositions(rest []Record) {
 	sealed, open := m.unserved()
 	undo := slices.Concat(rest, sealed, open)
 	all := make(positions[memberPosKey], len(m.base)+len(m.group.last))
-	for k, p := range m.base {
-		all[k] = p
-	}
+	maps.Copy(all, m.base)
 	for k, p := range m.group.last {
 		if p.pos >= m.start {
 			all[memberPosKey{k.session, m.subs[k.sub]}] = p

@@ -30,9 +30,7 @@ func startTurner(t *testing.T, id int, log *stream.Log, buffers *session.Buffers
 	l.Loop = loop.New(id, loop.SystemClock{}, func(err error) { t.Error(err) })
 	l.Bind(func() error { l.bell <- struct{}{}; return nil })
 	l.set = fanout.NewSet(l.Loop, log, buffers, fanout.Limits{BatchBytes: 2000})
-	done.Add(1)
-	go func() {
-		defer done.Done()
+	done.Go(func() {
 		for {
 			select {
 			case <-l.bell:
@@ -41,7 +39,7 @@ func startTurner(t *testing.T, id int, log *stream.Log, buffers *session.Buffers
 				return
 			}
 		}
-	}()
+	})
 	return l
 }
 

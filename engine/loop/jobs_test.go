@@ -23,9 +23,7 @@ func startLoop(t *testing.T, hold <-chan struct{}) *goLoop {
 	l := &goLoop{wakeups: make(chan struct{}, 1), end: make(chan struct{})}
 	l.Loop = loop.New(1, loop.SystemClock{}, func(err error) { t.Error(err) })
 	l.Bind(func() error { l.wakeups <- struct{}{}; return nil })
-	l.done.Add(1)
-	go func() {
-		defer l.done.Done()
+	l.done.Go(func() {
 		if hold != nil {
 			<-hold
 		}
@@ -37,7 +35,7 @@ func startLoop(t *testing.T, hold <-chan struct{}) *goLoop {
 				return
 			}
 		}
-	}()
+	})
 	t.Cleanup(func() {
 		close(l.end)
 		l.done.Wait()

@@ -99,7 +99,7 @@ func stacks() []string {
 	buf := make([]byte, 1<<20)
 	buf = buf[:runtime.Stack(buf, true)]
 	var own []string
-	for _, s := range strings.Split(string(buf), "\n\n") {
+	for s := range strings.SplitSeq(string(buf), "\n\n") {
 		if !strings.Contains(s, "panjf2000/ants") && !strings.Contains(s, "testing.tRunner.func") {
 			own = append(own, s)
 		}

@@ -56,8 +56,7 @@ func (c *Conn) failSocket(err error) {
 		reason = c.tooBigReason()
 	}
 	var last []byte
-	var e *wsframe.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*wsframe.Error](err); ok {
 		code = e.CloseCode()
 		// The handler may add a last frame that explains the fault. If it panics, the
 		// connection is gone when it returns.

@@ -123,8 +123,7 @@ func joined(h *http1.Head, name string) []byte {
 
 func (x *Exchange) refuseUpgrade(err error, refuse func(*Exchange, int, string, http1.Field)) {
 	status, field := 400, http1.Field{}
-	var e *wsframe.HandshakeError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*wsframe.HandshakeError](err); ok {
 		status = e.Status()
 		field.Name, field.Value = e.Header()
 	}

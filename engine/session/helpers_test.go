@@ -71,7 +71,7 @@ type writer struct {
 // put puts entries at the positions named in seqs.
 func (w *writer) put(session, seqs string) {
 	w.t.Helper()
-	for _, s := range strings.Fields(seqs) {
+	for s := range strings.FieldsSeq(seqs) {
 		w.keys++
 		w.b.Put(newEntry(session, at(w.t, s), 100), keyOf(w.keys), 0)
 	}

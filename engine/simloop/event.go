@@ -161,7 +161,7 @@ func ParseFrames(p []byte) (frames []Frame, rest []byte, err error) {
 			return frames, p, fmt.Errorf("frame inside a frame: %q", p[:end+1])
 		}
 		f := Frame{Bytes: end + 1}
-		for _, field := range strings.Fields(string(p[1:end])) {
+		for field := range strings.FieldsSeq(string(p[1:end])) {
 			if strings.Trim(field, ".") != "" {
 				f.Fields = append(f.Fields, field)
 			}

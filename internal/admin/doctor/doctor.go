@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -274,9 +275,7 @@ func (d *doctor) ask(ctx context.Context, method, path, token string, header htt
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	for name, values := range header {
-		request.Header[name] = values
-	}
+	maps.Copy(request.Header, header)
 	return d.do(request)
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"net/http"
 	"net/url"
@@ -71,9 +72,7 @@ func (d *doctor) openStream(ctx context.Context, query url.Values, header http.H
 		return nil, err
 	}
 	request.Header.Set("Accept", "text/event-stream")
-	for name, values := range header {
-		request.Header[name] = values
-	}
+	maps.Copy(request.Header, header)
 	begin := time.Now()
 	response, err := d.http.Do(request)
 	if err != nil {

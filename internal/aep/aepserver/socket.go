@@ -3,6 +3,7 @@ package aepserver
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -177,12 +178,7 @@ func (k *socket) OnText(msg []byte) {
 // isEventType distinguishes events from protocol frames: an event's type
 // contains a dot (R305).
 func isEventType(typ []byte) bool {
-	for _, c := range typ {
-		if c == '.' {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(typ, '.')
 }
 
 // helloRequired closes a socket that has sent no hello. If only the time has run out, the refusal

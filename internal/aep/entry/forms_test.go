@@ -45,7 +45,7 @@ func TestOneTextALevel(t *testing.T) {
 			seen := map[*byte]string{}
 			for i, group := range c.equal {
 				var first *byte
-				for _, name := range strings.Split(group, "|") {
+				for name := range strings.SplitSeq(group, "|") {
 					frame := e.Frame(nil, FormOf(ceiling[name], wire))
 					if first == nil {
 						first = &frame[0]

@@ -124,7 +124,7 @@ func TestFleetsTakeTurnsToRead(t *testing.T) {
 	simulate(t, func(t *testing.T, log *historytest.Memory) {
 		n, release := start(t, log), make(chan struct{})
 		var order []string // one job runs at a time
-		for _, fleet := range strings.Fields("first big big big big small") {
+		for fleet := range strings.FieldsSeq("first big big big big small") {
 			if err := n.Schedule(fleet, func(context.Context) { <-release; order = append(order, fleet) }); err != nil {
 				t.Fatal(err)
 			}

@@ -19,7 +19,7 @@ func questionUntil(session string, left time.Duration) relaytest.Event {
 
 // Covers R2880.
 func TestOnlyAPublicOriginIsTheContact(t *testing.T) {
-	for _, origin := range strings.Fields("https://relay.example.com https://Relay.example.ORG:8443 https://a.github.io https://a.co.uk") {
+	for origin := range strings.FieldsSeq("https://relay.example.com https://Relay.example.ORG:8443 https://a.github.io https://a.co.uk") {
 		if got := contactOf(origin); got != origin {
 			t.Errorf("%s has the contact %s", origin, got)
 		}

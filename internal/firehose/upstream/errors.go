@@ -62,8 +62,7 @@ func failed(reason string, err error) error { return &failure{reason, err} }
 
 // reasonOf returns the label under which a failure is counted.
 func reasonOf(err error) string {
-	var f *failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*failure](err); ok {
 		return f.reason
 	}
 	return failLost

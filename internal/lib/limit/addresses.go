@@ -1,6 +1,7 @@
 package limit
 
 import (
+	"maps"
 	"net/netip"
 	"sync"
 )
@@ -75,9 +76,7 @@ func (a *Addresses) Release(addr netip.Addr) {
 // constant time.
 func (a *Addresses) shrinkLocked() {
 	held := make(map[key]int32, len(a.held))
-	for k, count := range a.held {
-		held[k] = count
-	}
+	maps.Copy(held, a.held)
 	a.held, a.peak = held, len(held)
 }
 

@@ -49,7 +49,7 @@ func TestBuiltInUnitIsThePackagedOne(t *testing.T) {
 	shipped, builtIn := section{}, section{}
 	shipped.parse(deployed(t, "sluice.service"), "Service")
 	builtIn.parse(packagedUnit, "Service")
-	for _, key := range strings.Fields(`Environment EnvironmentFile UnsetEnvironment LoadCredential WorkingDirectory User Group
+	for key := range strings.FieldsSeq(`Environment EnvironmentFile UnsetEnvironment LoadCredential WorkingDirectory User Group
 		SupplementaryGroups AmbientCapabilities StateDirectory RuntimeDirectory ProtectSystem ProtectHome PrivateTmp ReadWritePaths
 		BindPaths BindReadOnlyPaths`) {
 		if !slices.Equal(shipped[key], builtIn[key]) {

@@ -29,7 +29,7 @@ func TestCreateRefusesWrongCredentials(t *testing.T) {
 		if _, err := os.Stat(filepath.Dir(dir)); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("%v left something: %v", want, err)
 		}
-		for _, word := range strings.Fields(credential) {
+		for word := range strings.FieldsSeq(credential) {
 			if err != nil && len(word) > 3 && strings.Contains(err.Error(), word) {
 				t.Errorf("the error tells %q: %v", word, err)
 			}

@@ -143,8 +143,7 @@ func (s *Surface) refusedWith(x *serve.Exchange, c syncwire.Code, fields []http1
 // refuseFault answers with an error from a syncwire decoder.
 func (s *Surface) refuseFault(x *serve.Exchange, fault error) {
 	code := syncwire.BadRequest
-	var e *syncwire.Error
-	if errors.As(fault, &e) {
+	if e, ok := errors.AsType[*syncwire.Error](fault); ok {
 		code = e.Code
 	}
 	s.refuse(x, code, fault.Error())

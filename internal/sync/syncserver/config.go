@@ -3,6 +3,7 @@ package syncserver
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -157,10 +158,8 @@ func badBasePath(base string, before, reserved []string) string {
 			return "it overlaps " + own
 		}
 	}
-	for _, other := range before {
-		if base == other {
-			return "it is listed twice"
-		}
+	if slices.Contains(before, base) {
+		return "it is listed twice"
 	}
 	for _, other := range reserved {
 		if overlaps(base, strings.TrimSuffix(other, "/")) {

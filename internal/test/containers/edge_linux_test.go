@@ -235,7 +235,7 @@ func (r *reader) checkOldHistoryIsDeleted(h *host) {
 	r.RunScript("rm backup.db; touch " + devices)
 	r.section("Delete the single relay's history")
 	r.RunScript("rm " + devices) // which fails if it is gone
-	for _, name := range strings.Fields(r.RunScript("ls -A " + volume)) {
+	for name := range strings.FieldsSeq(r.RunScript("ls -A " + volume)) {
 		if name != "history.db-lock" { // it holds no data
 			r.T.Errorf("the volume still has %s", name)
 		}

@@ -158,7 +158,7 @@ func FuzzFeed(f *testing.F) {
 			t.Errorf("cut at %d: %q and %q", at, all[0], all[1])
 		}
 		want := 0
-		for _, line := range bytes.Split(input, []byte("\n")) {
+		for line := range bytes.SplitSeq(input, []byte("\n")) {
 			if len(bytes.Trim(line, " \t\r")) > 0 {
 				want++
 			}

@@ -3,6 +3,7 @@ package contract
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -102,9 +103,7 @@ func TestPublishedFilters(t *testing.T) {
 		if typ, _ := c.Event["type"].(string); !strings.HasPrefix(typ, "agent.") {
 			e["session"], e["seq"] = "other", 0
 		}
-		for k, v := range c.Event {
-			e[k] = v
-		}
+		maps.Copy(e, c.Event)
 		text, err := json.Marshal(e)
 		if err != nil {
 			t.Fatal(err)

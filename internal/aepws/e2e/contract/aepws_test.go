@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -155,9 +156,7 @@ func TestAEPWSExposed(t *testing.T) {
 	}
 	for name, value := range map[string]string{"AEPWS_TOKEN": fixture.Token, "AEP_TOKEN": fixture.Token, "AEPWS_ALLOW_OPEN": "1"} {
 		allowed := map[string]string{name: value}
-		for k, v := range env {
-			allowed[k] = v
-		}
+		maps.Copy(allowed, env)
 		f := fixture.Start(t, allowed)
 		if r := f.Get(t, "/aep"); r.Status != http.StatusUpgradeRequired {
 			t.Errorf("%s: /aep: %d", name, r.Status)

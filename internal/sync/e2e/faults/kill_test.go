@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -123,9 +124,7 @@ func (w *writer) push(a *api, count, size int) error {
 	case status != http.StatusOK:
 		return fmt.Errorf("push: %d %s", status, answer)
 	}
-	for id, e := range batch {
-		w.now.acked[id] = e
-	}
+	maps.Copy(w.now.acked, batch)
 	return nil
 }
 
@@ -245,9 +244,7 @@ func (acc *account) verify(t *testing.T, a *api, b *ledger) {
 			t.Errorf("SYNCFAULTS-2: %s: %d of %d events of a push are there", acc.owner, there, len(batch))
 		}
 		if there != 0 { // it is stored, and has to stay
-			for id, e := range batch {
-				acc.acked[id] = e
-			}
+			maps.Copy(acc.acked, batch)
 		}
 	}
 	acc.open = nil
