@@ -13,6 +13,7 @@ import (
 func liveHeap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
+	runtime.GC() // the second one empties the pool of deflaters
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
