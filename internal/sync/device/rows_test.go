@@ -114,7 +114,8 @@ func TestExport(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, err := d.Get(devicestore.Key{Table: line.Table, ID: line.ID})
-		if err != nil || r.Deleted || r.HLC != line.HLC || !bytes.Contains(s.Bytes(), append([]byte(`"row":`), r.Data...)) {
+		row := bytes.ReplaceAll(r.Data, []byte("\u2028"), []byte(`\u2028`)) // encoding/json always escapes it
+		if err != nil || r.Deleted || r.HLC != line.HLC || !bytes.Contains(s.Bytes(), append([]byte(`"row":`), row...)) {
 			t.Fatalf("line %s: %v, %v", s.Text(), r, err)
 		}
 		if at := line.Table + "\x00" + line.ID; at <= last {

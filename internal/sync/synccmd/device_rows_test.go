@@ -127,7 +127,7 @@ func TestDeviceLines(t *testing.T) {
 	f("half a pair", good+`{"table":"t","id":"\ud800","row":{}}`, "stdin:2: .*half a surrogate pair", 1)
 	f("no object", good+`[]`, "stdin:2: .*not an object", 1)
 	for _, cut := range []string{`{"table":"t","id":"b","row":{}`, `{"table":"t","id":"b","row":`, `{"table":"t","id":"b",`, `{"table":"t","id"`, `{`} {
-		f("cut", good+cut, "stdin:2: .*unexpected EOF", 1)
+		f("cut", good+cut, "stdin:2: .*unexpected (EOF|end of JSON input)", 1)
 	}
 	f("two", good+`{"table":"t","id":"b","row":{}}{}`, "stdin:2: .*text after the object", 1)
 	f("no id", "\n"+good+`{"table":"t","row":{}}`, "stdin:3: .*table or id is missing", 1)
