@@ -18,6 +18,8 @@ func TestTyposGetSuggestions(t *testing.T) {
 		"tial":                   `unknown command "tial" (did you mean "tail"?)`,
 		"help Serve":             `"serve"?`,
 		"doktor --help":          `"doctor"?`,
+		"control cancle --help":  `"cancel"?`,
+		"--help control cancle":  `"cancel"?`,
 		"status":                 `"sync status" or "device status"?`,
 		"control cancle":         `"cancel"?`,
 		"publish":                `unknown command "publish" (did you mean "emit" or "firehose publish"?)`,

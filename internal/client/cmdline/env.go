@@ -95,6 +95,9 @@ func (e *Env) Run(ctx context.Context, root *cli.Command, args []string) int {
 	if err == nil {
 		err = checkAction()
 	}
+	if err == nil {
+		err = checkHelp(root)
+	}
 	interrupted := signals.finish()
 	if interrupted && errors.Is(err, context.Canceled) {
 		err = errInterrupted

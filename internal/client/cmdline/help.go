@@ -31,11 +31,24 @@ func ShowHelp(ctx context.Context, cmd *cli.Command, path []string) error {
 	if cmd == cmd.Root() {
 		return cli.ShowRootCommandHelp(cmd)
 	}
-	err := cli.DefaultShowCommandHelp(ctx, cmd.Lineage()[1], cmd.Name)
-	if err == nil && cmd.Args() != nil && cmd.Args().Present() && cmd.Metadata[SuccessApproves] != nil {
-		return UsageError{Err: fmt.Errorf("%s: nothing was asked, because of --help", CommandName(cmd))}
+	return cli.DefaultShowCommandHelp(ctx, cmd.Lineage()[1], cmd.Name)
+}
+
+// checkHelp fails after a run such as "sluice doktor --help". The library ignores the
+// unknown name, and prints the help of the group.
+func checkHelp(cmd *cli.Command) error {
+	for cmd.Args() != nil && cmd.Args().Present() && len(cmd.VisibleCommands()) > 0 {
+		name := cmd.Args().First()
+		sub := cmd.Command(name)
+		if sub == nil && name != "help" && cmd.Bool("help") {
+			return unknownCommand(cmd, name)
+		}
+		if sub == nil {
+			break
+		}
+		cmd = sub
 	}
-	return err
+	return nil
 }
 
 // unknownCommand refuses name and suggests the nearest subcommand of cmd. It
