@@ -1,3 +1,6 @@
+// On macOS and Windows, an SSL_CERT_FILE that is meant for another program must not replace the system's authorities.
+//go:debug x509sslcertoverrideplatform=0
+
 package main
 
 import (
