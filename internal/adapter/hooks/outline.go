@@ -37,6 +37,9 @@ type outliner struct {
 // where it acts, and omits what it stores or sends. An omission makes the
 // outline incomplete, unless it is surely what goes into a file.
 func outlineArguments(tool string, input json.RawMessage) (outline string, incomplete bool) {
+	if !json.Valid(input) { // More would never be false
+		return "", len(input) > 0
+	}
 	o := outliner{in: json.NewDecoder(bytes.NewReader(input))}
 	o.in.UseNumber()
 	var members payload

@@ -71,11 +71,16 @@ func TestOpenCodeShowsTheWholeCommand(t *testing.T) {
 func FuzzOutlineArguments(f *testing.F) {
 	f.Add("write", `{"path":"a","edits":[{"x":[1,null,{}]}],"":"*** Begin Patch"}`)
 	f.Fuzz(func(t *testing.T, tool, input string) {
-		if !json.Valid([]byte(input)) {
-			return // the mapper refuses it
-		}
 		if got, _ := outlineArguments(tool, []byte(input)); got != "" && !json.Valid([]byte(got)) {
 			t.Errorf("%s became %s", input, got)
 		}
 	})
+}
+
+func TestArgumentsThatAreNotJSONHaveNoOutline(t *testing.T) {
+	for input, wantIncomplete := range map[string]bool{`{"a":[1,`: true, `[1`: true, ``: false, `{}`: false} {
+		if got, incomplete := outlineArguments("tool", []byte(input)); got != "" || incomplete != wantIncomplete {
+			t.Errorf("%q: %q, incomplete: %v", input, got, incomplete)
+		}
+	}
 }
