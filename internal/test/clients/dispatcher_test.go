@@ -138,7 +138,7 @@ func TestNodeLeavesTheWayToTheProgramsProxyAgent(t *testing.T) {
 	})
 }
 
-// Covers R4101. Node ignores a global dispatcher that undici 6 has set.
+// Covers R4101. Node ignores a global dispatcher that an undici before 7.27 has set.
 func TestNodesTunnelHasTheTLSSettingsOfTheProgramsAgent(t *testing.T) {
 	forEachUndici(t, "undici7 undici8", func(t *testing.T, p *undiciProgram) {
 		p.work(p.url, "DISPATCHER=knowing")
