@@ -20,8 +20,11 @@ var repeatedFlag = regexp.MustCompile(` \[ --[^\t]* \]\t`)
 // The library offers these hooks only as package variables.
 func init() {
 	cli.HelpPrinter = printHelp
-	cli.ShowCommandHelp = func(ctx context.Context, cmd *cli.Command, name string) error {
-		return cmdline.ShowHelp(ctx, cmd, append([]string{name}, cmd.Args().Tail()...))
+	cli.ShowCommandHelp = func(ctx context.Context, cmd *cli.Command, _ string) error {
+		for cmd.Args() == nil { // after "--help GROUP COMMAND", only the root has arguments
+			cmd = cmd.Lineage()[1]
+		}
+		return cmdline.ShowHelp(ctx, cmd, cmd.Args().Slice())
 	}
 	describe := cli.FlagStringer
 	cli.FlagStringer = func(f cli.Flag) string { return repeatedFlag.ReplaceAllString(describe(f), "\t") }

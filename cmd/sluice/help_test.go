@@ -74,7 +74,7 @@ func TestTyposDoNotEchoAPhrase(t *testing.T) {
 
 func TestWaysToAskForHelp(t *testing.T) {
 	want := helpOf(t, "sluice sync backup")
-	for _, args := range []string{"help sync backup", "sync help backup", "sync -h backup", "sync backup x.db --help"} {
+	for _, args := range []string{"help sync backup", "sync help backup", "sync -h backup", "--help sync backup", "sync backup x.db --help"} {
 		if o := run(t, nil, strings.Fields(args)...); o.Code != cmdline.ExitOK || o.Stdout != want {
 			t.Errorf("%s: exit %d\n%s%s", args, o.Code, o.Stdout, o.Stderr)
 		}
