@@ -133,6 +133,8 @@ func TestAskWithAQuestionNeverSucceedsUnasked(t *testing.T) {
 		"ask --help --timeout soon -":      cmdline.ExitUsage,
 		"ask --help --unknown -- --deploy": cmdline.ExitUsage,
 		"ask Deploy? --help --label":       cmdline.ExitUsage,
+		"ask --help -5":                    cmdline.ExitUsage,
+		"ask -1? -h":                       cmdline.ExitUsage,
 		"--version ask Deploy?":            cmdline.ExitUsage,
 		"ask --help":                       cmdline.ExitOK,
 		"ask --label nightly --help":       cmdline.ExitOK,

@@ -3,10 +3,14 @@ package cmdline
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/urfave/cli/v3"
 )
+
+// flagLike matches what the library takes for a flag. It takes "-" and "-5" for arguments.
+var flagLike = regexp.MustCompile(`^-[-\pL]`)
 
 // requireAction prepares a run of args. The function that it returns fails if they give an
 // argument to a command marked [SuccessApproves], and its action has not run (R2252). The
@@ -43,7 +47,7 @@ func commandWithArgument(root *cli.Command, args []string) *cli.Command {
 			i++
 		case arg == "--" && i+1 < len(args) && cmd != root:
 			return cmd
-		case arg == "-", !strings.HasPrefix(arg, "-"), strings.Contains(name, " "):
+		case !flagLike.MatchString(arg), strings.Contains(name, " "):
 			return cmd
 		}
 	}
