@@ -97,7 +97,7 @@ func (h *Gws) Publish(batch []intake.Event) {
 		}
 		// The library refers to the payload until the last write.
 		b := gws.NewBroadcaster(gws.OpcodeText, bytes.Clone(batch[i].Payload))
-		h.consumers.eachLocked(batch[i].Topic, func(c *gws.Conn) { _ = b.Broadcast(c) })
+		h.consumers.eachLocked(batch[i].Topic, func(c *gws.Conn) { _ = b.Broadcast(c, nil) })
 		_ = b.Close()
 	}
 }
