@@ -3,14 +3,12 @@ package cmdline
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/urfave/cli/v3"
 )
-
-// flagLike matches what the library takes for a flag. It takes "-" and "-5" for arguments.
-var flagLike = regexp.MustCompile(`^-[-\pL]`)
 
 // requireAction prepares a run of args. The function that it returns fails if they give an
 // argument to a command marked [SuccessApproves], and its action has not run (R2252). The
@@ -47,9 +45,16 @@ func commandWithArgument(root *cli.Command, args []string) *cli.Command {
 			i++
 		case arg == "--" && i+1 < len(args) && cmd != root:
 			return cmd
-		case !flagLike.MatchString(arg), strings.Contains(name, " "):
+		case !isFlag(arg), strings.Contains(name, " "):
 			return cmd
 		}
 	}
 	return nil
+}
+
+// isFlag reports whether the library takes arg for a flag. It takes "-" and "-5" for arguments.
+func isFlag(arg string) bool {
+	rest, hasDash := strings.CutPrefix(arg, "-")
+	first, _ := utf8.DecodeRuneInString(rest)
+	return hasDash && (first == '-' || unicode.IsLetter(first))
 }
