@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -30,7 +31,7 @@ var (
 	exampleTools = regexp.MustCompile(`\b(cmp|curl|gzip|jq|node|openssl|python3)\s`)
 	// tooOld reports whether an interpreter lacks what the examples use.
 	tooOld = map[string]func() bool{
-		"node":    cachedFailure("node", "-e", "assert(parseInt(process.versions.node) >= 26)"),
+		"node":    func() bool { return !nodetest.HasNode() },
 		"python3": cachedFailure("python3", "-c", "import sys; assert sys.version_info >= (3, 10)"),
 	}
 )

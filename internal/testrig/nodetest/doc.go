@@ -3,7 +3,7 @@
 //
 // It owns:
 //
-//   - Need: the check for the version of Node that the project requires.
+//   - Need and HasNode: the check for the version of Node that the project requires.
 //   - Packages: packages at pinned versions, installed once by npm in a directory
 //     that an environment variable names. Tests are skipped, with the reason, where
 //     they cannot be had; a registry that answers and has no such version is a
