@@ -38,6 +38,9 @@ func (s *steering) runOverlapping(url func() string) {
 		stdout, err := cmd.Output()
 		said := string(stdout) + stderr.String()
 		hasComplaint := strings.Contains(said, "the relay answers") || strings.Contains(said, "warning")
+		if strings.Contains(said, cmdtest.Secret) {
+			s.t.Errorf("R15: token shown: %q", said)
+		}
 		if err != nil || hasComplaint || !regexp.MustCompile(c[1]).Match(stdout) {
 			s.t.Errorf("%s: %v\n%s", c[0], err, said)
 		}

@@ -126,8 +126,11 @@ func TestDeviceLines(t *testing.T) {
 	f("no UTF-8", good+`{"table":"t","id":"b`+"\xff"+`","row":{}}`, "stdin:2: .*not UTF-8", 1)
 	f("half a pair", good+`{"table":"t","id":"\ud800","row":{}}`, "stdin:2: .*half a surrogate pair", 1)
 	f("no object", good+`[]`, "stdin:2: .*not an object", 1)
-	for _, cut := range []string{`{"table":"t","id":"b","row":{}`, `{"table":"t","id":"b","row":`, `{"table":"t","id":"b",`, `{"table":"t","id"`, `{`} {
-		f("cut", good+cut, "stdin:2: .*unexpected (EOF|end of JSON input)", 1)
+	for _, cut := range []string{`{"table":"t","id":"b","row":`, `{"table":"t","id"`} {
+		f("cut before a value", good+cut, "stdin:2: .*unexpected EOF", 1)
+	}
+	for _, cut := range []string{`{"table":"t","id":"b","row":{}`, `{"table":"t","id":"b",`, `{`} {
+		f("cut between members", good+cut, "stdin:2: .*unexpected end of JSON input", 1)
 	}
 	f("two", good+`{"table":"t","id":"b","row":{}}{}`, "stdin:2: .*text after the object", 1)
 	f("no id", "\n"+good+`{"table":"t","row":{}}`, "stdin:3: .*table or id is missing", 1)
