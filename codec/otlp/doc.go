@@ -10,8 +10,8 @@
 // What a span means depends on others of its trace, which may be in earlier
 // exports. A caller that keeps a [Memory] calls [Decode], [Batch.Map] and, once
 // the events are stored, [Batch.Remember]. The spans are put in the order of
-// their ends (tree.go), and each gets its usage (count.go), session and run
-// (trace.go).
+// their ends (tree.go), and each gets its usage (count.go, twins.go), session
+// and run (trace.go).
 //
 // Thread rule: any goroutine but a loop, since an export can be large.
 //
@@ -24,7 +24,7 @@
 //   - OTLP-3: time is n log n in the body. Memory is one record, the events and
 //     an index of the spans, each with a fixed limit.
 //   - OTLP-4: whether a span's usage counts depends only on spans that ended
-//     before it, even if the export has later ones.
+//     before it, even if the export has later ones. Twins are the exception.
 //
 // Rejected designs:
 //
@@ -33,6 +33,7 @@
 //   - Decoding JSON into structs with sonic: it decodes all of a list before a
 //     limit can refuse it, and merges repeated members. It is also hardly faster
 //     than our iterators. So sonic only finds the ends of long values here.
+//   - Finding twins by gen_ai.response.id: LangChain's spans lack it.
 //   - The collector packages, for the responses: they import gRPC.
 //
 // To compare the two decoders, and to time the mapping of whole exports, run:

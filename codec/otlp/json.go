@@ -84,12 +84,35 @@ func readJSON(m *mapper, body []byte) error {
 			}
 		}
 		m.origin = originOf(a)
+		m.producer.resource++
 		return eachElement(scopes, func(scope []byte) error {
 			m.pause()
 			m.scope++
+			m.producer.setScope(jsonScopeName(scope))
 			return m.eachIn(scope, names.records, readRecord)
 		})
 	})
+}
+
+// jsonScopeName is protobufScopeName for JSON.
+func jsonScopeName(list []byte) []byte {
+	if name := member(member(list, "scope"), "name"); name != nil {
+		return unquoted(name)
+	}
+	return nil
+}
+
+// member returns the value of an object's member, and reads no further. It
+// returns nil if the member is absent or null, or if raw is no object.
+func member(raw []byte, name string) []byte {
+	if len(raw) > 0 && raw[0] == '{' {
+		for members := jsontext.LongMembersOf(raw); members.Next(); {
+			if members.Value[0] != 'n' && string(unquoted(members.RawName)) == name {
+				return members.Value
+			}
+		}
+	}
+	return nil
 }
 
 func validateJSON(body []byte) error {

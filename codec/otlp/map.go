@@ -111,6 +111,8 @@ type mapper struct {
 	origin *origin // of the current records
 	kept   int     // records that count against maxRecords
 
+	producer producer // of the current records
+
 	ids   map[string]string // of log records, by a hash of all attributes that stays here
 	alike map[string]int    // how many different log records would have each id
 

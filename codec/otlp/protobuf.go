@@ -53,15 +53,29 @@ func readProtobuf(m *mapper, body []byte) error {
 	return eachMessage(body, 1, func(group []byte) error {
 		m.pause()
 		m.origin = noOrigin
+		m.producer.resource++
 		if err := eachMessage(group, 1, r.readResource); err != nil {
 			return err
 		}
 		return eachMessage(group, 2, func(scope []byte) error {
 			m.pause()
 			m.scope++
+			m.producer.setScope(protobufScopeName(scope))
 			return eachMessage(scope, 2, r.readRecord)
 		})
 	})
+}
+
+// protobufScopeName returns the name of a list's scope. A malformed scope is no
+// reason to refuse the list's records.
+func protobufScopeName(list []byte) (name []byte) {
+	_ = eachMessage(list, 1, func(scope []byte) error {
+		return eachMessage(scope, 1, func(text []byte) error {
+			name = text
+			return nil
+		})
+	})
+	return name
 }
 
 func (r *protobufReader) readResource(message []byte) error {

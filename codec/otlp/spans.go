@@ -44,6 +44,7 @@ var operations = [...]struct {
 	{key: keyOperation, value: "chat", op: opModel},
 	{key: keyOperation, value: "text_completion", op: opModel},
 	{key: keyOperation, value: "generate_content", op: opModel},
+	{key: keyOperation, value: "realtime_inference", op: opModel},
 	{key: keyOperation, value: "embeddings", op: opModel},
 	{key: keyKind, value: "AGENT", op: opAgent},
 	{key: keyKind, value: "CHAIN", op: opAgent, rootOnly: true}, // a LangChain agent is a chain of chains
@@ -77,6 +78,7 @@ type span struct {
 	id         spanID
 	op         operation
 	origin     *origin
+	producer   producer
 	agent      string
 	start, end time.Time
 	name       string // of the agent, workflow or tool
@@ -86,6 +88,8 @@ type span struct {
 	usage      usage
 	logged     bool // its program's log records report its usage
 }
+
+func (s *span) duration() time.Duration { return s.end.Sub(s.start) }
 
 // span notes a span, and reports whether it is of interest.
 func (m *mapper) span(record *tracepb.Span) (bool, error) {
@@ -122,6 +126,7 @@ func (m *mapper) span(record *tracepb.Span) (bool, error) {
 	}
 	kept := s
 	kept.id = id
+	kept.producer = m.producer
 	if err := kept.read(record); err != nil {
 		return false, err
 	}
@@ -198,7 +203,7 @@ func (m *mapper) mapSpans() {
 			e.Data = data
 			m.add(e)
 		}
-		duration := s.end.Sub(s.start).Round(time.Millisecond).Milliseconds()
+		duration := s.duration().Round(time.Millisecond).Milliseconds()
 		switch s.op {
 		case opModel:
 			if !o.counts {

@@ -70,6 +70,7 @@ func TestSpanIsMappedByItsOperation(t *testing.T) {
 	f("generate_content", ok, kv{"gen_ai.response.model": "m", keyInput: 3, keyCacheRead: 2}, "usage {model:m,input_tokens:3,cache_read.input_tokens:2}")
 	f("text_completion", ok, kv{"gen_ai.usage.prompt_tokens": 3, "gen_ai.usage.completion_tokens": 1}, "usage {input_tokens:3,output_tokens:1}")
 	f("embeddings", ok, kv{keyInput: 3, "operation.cost": 0.5}, "usage {input_tokens:3,cost:{total:0.5,currency:USD}}")
+	f("realtime_inference", ok, someTokens, "usage {input_tokens:10,output_tokens:1}")
 	f("chat", failed, nil, "")
 	f("create_agent", ok, someTokens, "")
 	f("", ok, someTokens, "")

@@ -53,8 +53,8 @@ type newcomer struct {
 	ancestry
 }
 
-// relate gives each span of interest its outcome: its usage (R1211), its session
-// (R1209) and its run (R1210).
+// relate gives each span of interest its outcome: its usage (R1211, R4955), its
+// session (R1209) and its run (R1210).
 func (m *mapper) relate() {
 	m.sortByEnd()
 	m.awaited, m.traces = map[spanID]below{}, map[[16]byte]*trace{}
@@ -79,6 +79,7 @@ func (m *mapper) relate() {
 			newcomers = append(newcomers, newcomer{node: n})
 		}
 	}
+	m.pairTwins(newcomers)
 	for i := range newcomers {
 		m.pause()
 		newcomers[i].ancestry = m.climb(newcomers[i].node)
