@@ -8,7 +8,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
 // Limits of one session in the list, so that no publisher can make a page large (R60).
@@ -23,7 +22,7 @@ type sessionState struct {
 	activity
 	facts
 	ledger *ledger // nil until an event reports usage
-	model  string  // from session.started, for usage that names none
+	model  string  // the last that the session has named, for usage that names none
 }
 
 // add applies an event. seen says that an earlier event had the same position, and latest that
@@ -36,9 +35,6 @@ func (st *sessionState) add(ev *aep.Event, seen, latest bool) {
 		st.learnNames(ev, latest)
 	}
 	st.activity.add(ev, seen)
-	if ev.Type() == "session.started" && (latest || st.model == "") {
-		st.model = usage.KeptName(ev.DataString("gen_ai.request.model"))
-	}
 }
 
 func (st *sessionState) bytes() int {

@@ -107,6 +107,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	}
 	// This parses the event's data, so it comes before the lock that all loops share.
 	used := usageOf(ev)
+	model := modelOf(ev, used)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m, state := t.byName[ev.Session()], ""
@@ -178,12 +179,13 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	// loaded saves later events a query; see MayLackPair.
 	m.hasPair = m.hasPair || events == 0 || used != aep.Usage{}
 	if added.IsNew {
+		model = m.learnModel(model, latest)
 		grown := m.count(ev, used)
 		if used != (aep.Usage{}) {
 			if added.Usage == nil {
 				added.Usage = new(usage.Change)
 			}
-			added.Usage.Spent = spendingOf(m, ev, grown, spend(t.byName, m, ev, grown, usage.DayOf(millis)))
+			added.Usage.Spent = spendingOf(m, ev, grown, spend(t.byName, m, model, grown, usage.DayOf(millis)))
 		}
 	}
 	m.pos = w.Pos

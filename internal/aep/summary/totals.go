@@ -163,7 +163,7 @@ func (m *summary) hasCost() bool { return m.ledger != nil && m.ledger.amounts[2]
 // what the other side has reported, and books the rest under the adapter session's project, person
 // and agent. An OpenTelemetry session with no adapter session yet remembers the entry, so that it
 // can be reassigned later.
-func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day usage.Day) usage.Entry {
+func spend(all map[string]*summary, m *summary, model string, grown growth, day usage.Day) usage.Entry {
 	p, named := pairOf(all, m), m
 	if len(p.parts) > 0 {
 		grown = p.beyond(m, grown)
@@ -172,7 +172,6 @@ func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day
 		named = p.parts[len(p.parts)-1]
 		m.ledger.unpaired = nil
 	}
-	model := cmp.Or(modelOf(ev), m.model)
 	e := usage.Entry{
 		Day:     day,
 		Names:   named.names(model, grown.currency),
@@ -184,8 +183,22 @@ func spend(all map[string]*summary, m *summary, ev *aep.Event, grown growth, day
 	return e
 }
 
-// modelOf returns the model that an event names, or "".
-func modelOf(ev *aep.Event) string {
+// learnModel notes the model that a new event names, from modelOf, and returns the one for which
+// the event's usage counts (R2301). latest says that all earlier events had a lower position. The
+// model's own position is not stored, so a late event replaces no model.
+func (st *sessionState) learnModel(named string, latest bool) string {
+	if named != "" && named != st.model && (latest || st.model == "") {
+		st.model = usage.KeptName(named)
+	}
+	return cmp.Or(named, st.model)
+}
+
+// modelOf returns the model that a session's start or an event with usage names, or "". used is
+// from usageOf. It needs no lock.
+func modelOf(ev *aep.Event, used aep.Usage) string {
+	if used == (aep.Usage{}) && ev.Type() != "session.started" {
+		return ""
+	}
 	if !bytes.Contains(ev.Text(), []byte(".model")) { // a byte search is much faster than the two JSON lookups
 		return ""
 	}

@@ -74,9 +74,47 @@ func TestTotalsCountAsRowsDo(t *testing.T) {
 	}
 	r.want(map[usage.Names]usage.Amounts{
 		{"", "", "probe", "small", ""}:    {Input: 10},
-		{"", "", "probe", "large", "USD"}: {Input: 20, Priced: 30, Cost: 2e9},
-		{"", "", "probe", "large", "EUR"}: {Input: 5, Priced: 5, Cost: 7e9},
+		{"", "", "probe", "small", "USD"}: {Input: 20, Priced: 30, Cost: 2e9},
+		{"", "", "probe", "small", "EUR"}: {Input: 5, Priced: 5, Cost: 7e9},
 	})
+}
+
+// Covers R2301.
+func TestUsageWithoutAModelCountsForTheLastNamed(t *testing.T) {
+	f := func(name, want string, events ...relaytest.Event) {
+		t.Run(name, func(t *testing.T) {
+			r := newTotalsRig(t)
+			r.add(events...)
+			clear(r.totals)
+			r.add(used("s", aep.TypeUsage, 9, 7, ""))
+			r.want(map[usage.Names]usage.Amounts{{"", "", "probe", want, ""}: {Input: 7}})
+		})
+	}
+	naming := func(typ string, seq uint64, model string) relaytest.Event {
+		return relaytest.Event{Session: "s", Type: typ, Seq: seq, Data: fmt.Sprintf(`{"gen_ai.request.model":%q}`, model)}
+	}
+	call := func(seq uint64, model string) relaytest.Event {
+		return used("s", aep.TypeUsage, seq, 1, fmt.Sprintf(`,"gen_ai.request.model":%q`, model))
+	}
+	const started = "session.started"
+	start := naming(started, 0, "first")
+	f("none", "")
+	f("the start", "first", start)
+	f("usage", "b", start, call(1, "a"), call(2, "b"))
+	f("a response", "a", start, used("s", aep.TypeUsage, 1, 1, `,"gen_ai.response.model":"a"`))
+	f("a later start", "b", start, call(1, "a"), naming(started, 2, "b"))
+	f("a later start without one", "a", start, call(1, "a"), naming(started, 2, ""))
+	f("an event without usage", "first", start, naming("tool.completed", 1, "a"))
+	f("a resend", "b", call(1, "a"), call(2, "b"), call(1, "a"))
+	f("late events", "b", call(2, "b"), call(1, "a"), start)
+	f("a late event that names the only one", "first", naming("run.started", 1, ""), start)
+}
+
+// Covers R2301.
+func TestLateUsageCountsForItsOwnModel(t *testing.T) {
+	r := newTotalsRig(t)
+	r.add(used("s", aep.TypeUsage, 2, 5, `,"gen_ai.request.model":"b"`), used("s", aep.TypeUsage, 1, 3, `,"gen_ai.request.model":"a"`))
+	r.want(map[usage.Names]usage.Amounts{{"", "", "probe", "a", ""}: {Input: 3}, {"", "", "probe", "b", ""}: {Input: 5}})
 }
 
 // Covers R2302.
