@@ -105,8 +105,9 @@ install: ## install the optimized sluice in GOBIN (default ~/go/bin)
 	$(GO) install -pgo='$(PGO)' -ldflags '-s $(STAMP)' ./cmd/sluice
 
 # nfpm writes the .deb and the .rpm. It is built once, outside go.mod, and mostly
-# without optimization to save time.
-NFPM_VERSION := v2.49.2
+# without optimization to save time. It is pinned: 2.49.2 needs a version of a
+# module that not every module proxy serves, so "make dist" would fail there.
+NFPM_VERSION := v2.48.0
 NFPM      ?= bench/out/nfpm-$(NFPM_VERSION)/nfpm
 PLATFORMS ?= linux/amd64 linux/arm64
 CA_BUNDLE ?= /etc/ssl/certs/ca-certificates.crt
