@@ -109,7 +109,7 @@ bench-history: build $(NATS)
 
 # The base is the previous release, where internal/testrig/released keeps it. Neither relay has
 # profile-guided optimization. RESTART_FLAGS='--size 64MiB --large-size 640MiB' is quicker.
-RESTART_BASE ?= bench/out/released/6f481e58fa218295e6b4656ed04fb01315746e01-$(shell $(GO) env GOOS)-$(shell $(GO) env GOARCH)/sluice
+RESTART_BASE ?= bench/out/released/2361160497f1e5e17beda6eac91ac29e119fbffe-$(shell $(GO) env GOOS)-$(shell $(GO) env GOARCH)/sluice
 RESTART_FLAGS ?=
 
 .PHONY: bench-restart

@@ -29,10 +29,11 @@ const (
 	V190  = "ff791d677c495e0c0526821873df05f444d0aac2"
 	V1100 = "132955ee788e276a0d4c7039b55d856031eb7c3e"
 	V1110 = "6f481e58fa218295e6b4656ed04fb01315746e01"
+	V1120 = "2361160497f1e5e17beda6eac91ac29e119fbffe"
 
 	// Previous is the only release that must run beside this version, or after it.
 	// RESTART_BASE in bench/bench.mk names it too.
-	Previous = V1110
+	Previous = V1120
 )
 
 // marker is in the names of the tests that "make test" skips.
