@@ -68,7 +68,8 @@ With --show-fleet, each message starts with the fleet, and json has it as
 
 The first run sends what the relay stores from then on, or since --since.
 Later runs resume from the cursor in the state file, which passes an event once
-the webhook has accepted it. Gaps are reported on standard error.
+the webhook has accepted it. A new URL or token inherits a cursor, and starts
+from --since only if that is earlier. Gaps are reported on standard error.
 
 Network errors, 408, 425, 429 and 5xx are retried, as Retry-After asks. A
 redirect, 401, 403, 404, 405, 407 or 410 ends the command, and the next run
@@ -168,6 +169,7 @@ func (a *app) forwardOptions(cmd *cli.Command) (forward.Options, error) {
 	if o.Follow.NotBefore, err = forwardSince(cmd.String(flagTailSince)); err != nil {
 		return o, err
 	}
+	o.HasSince = cmd.IsSet(flagTailSince)
 	if o.Follow.State == "" {
 		dir := a.StateHome()
 		if dir == "" {

@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -32,6 +33,8 @@ func (f *follower) read(ctx context.Context, r *request) error {
 	})
 	save := time.NewTicker(client.SaveEvery)
 	defer save.Stop()
+	var opening string  // the first cursor, which precedes any backlog
+	var heard time.Time // when the last batch was done
 	for {
 		var err error
 		select {
@@ -42,7 +45,14 @@ func (f *follower) read(ctx context.Context, r *request) error {
 			for i := 0; i < len(b.items) && err == nil; i++ {
 				err = f.take(r, &b.items[i], b.text(&b.items[i]))
 			}
+			opening = cmp.Or(opening, r.reached)
+			heard = time.Now()
 		case <-save.C:
+			// A live stream does not say where its backlog ends, but it pauses there.
+			isPaused := r.live && len(p.batches) == 0 && time.Since(heard) >= client.SaveEvery
+			if isPaused && r.reached != opening && r.reached != f.caughtUp.Cursor {
+				f.markCaughtUp(heard)
+			}
 			err = f.saveSoon()
 		case <-ctx.Done():
 			err = ctx.Err()

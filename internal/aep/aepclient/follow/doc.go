@@ -4,7 +4,7 @@
 // It owns the connection, the cursor, deduplication and the state file. It never
 // prints: events and notices (gaps, restarts) go to a Sink. plan.go chooses the
 // requests of an attempt. An event then passes through stream.go or socket.go,
-// connection.go and deliver.go.
+// connection.go and deliver.go. inherit.go starts a state file from others.
 //
 //   - A reader resumes from the last cursor that it received, and the relay
 //     reports every gap. A cursor stream repeats what an emitter has resent, so

@@ -46,6 +46,8 @@ type follower struct {
 	notBefore time.Time // of Options.NotBefore, Options.Since or the state file
 	dated     bool      // the start was not a cursor, so events' times are compared with notBefore
 	saidOld   time.Time // of the last Old notice
+	caughtUp  mark      // see state.CaughtUp
+	inherited bool      // see state.Inherited
 
 	up, progress  bool // in this attempt the relay accepted a request; something was new
 	wasUp         bool // in any attempt
@@ -83,6 +85,7 @@ func Follow(ctx context.Context, o Options, sink Sink) error {
 	}
 	f := &follower{o: o, sink: markingSink{sink}, memory: newMemory(o.Remember), fromLimit: maxFrom, notBefore: o.NotBefore, alive: time.Now()}
 	f.fleetSink, _ = sink.(FleetSink)
+	f.caughtUp.At = o.NotBefore
 	if o.Since != "" {
 		f.notBefore, _ = units.ParseTime(o.Since, time.Now(), units.Ages{})
 	}
@@ -138,7 +141,11 @@ func (f *follower) run(ctx context.Context) error {
 	again := false // the last attempt found a restarted relay
 	for tries := 0; ; {
 		awake, stop := f.o.Relay.UntilClockJump(ctx)
+		began := time.Now()
 		err := client.OrClockJump(awake, f.attempt(awake))
+		if err == nil {
+			f.markCaughtUp(began)
+		}
 		f.early.close()
 		f.early = nil
 		stop()

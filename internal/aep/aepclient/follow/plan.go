@@ -35,7 +35,7 @@ func (f *follower) attempt(ctx context.Context) error {
 	case f.cursor != "":
 	case len(f.o.From) > 0:
 		err = f.startAtPositions(ctx)
-	case f.o.Since == "" && f.notBefore.Unix() > 0:
+	case f.o.Since == "" && f.notBefore.Unix() > 0 && !f.inherited:
 		// Learn what precedes the start, since an emitter may resend it later.
 		err = f.read(ctx, &request{all: true, muted: true})
 	}

@@ -39,6 +39,11 @@ type state struct {
 	Filter    string    `json:"filter,omitempty"`
 	// Dated says that NotBefore applies to the events' own times, as Alive does.
 	Dated bool `json:"dated,omitempty"`
+	// CaughtUp is kept only with NotBefore, and may be absent even then.
+	CaughtUp mark `json:"caught_up,omitzero"`
+	// Inherited says that the state continues another, and has no cursor yet. It is
+	// owed an event that was stored late, however old the event's own time is.
+	Inherited bool `json:"inherited,omitempty"`
 }
 
 // stateTrack is a position in the state file.
@@ -119,6 +124,8 @@ func (f *follower) load(s *state) {
 		f.memory.add(identity(ids[:identityBytes]))
 	}
 	f.cursor = s.Cursor
+	f.caughtUp = s.CaughtUp
+	f.inherited = s.Inherited
 	f.byPosition = !s.Alive.IsZero()
 	f.boot = s.Boot
 	f.bootFromFile = true
@@ -132,6 +139,7 @@ func (f *follower) load(s *state) {
 		f.notBefore = s.NotBefore
 	default:
 		f.cursor, f.dated = "", f.byPosition
+		f.caughtUp = mark{At: f.notBefore}
 	}
 }
 
@@ -152,6 +160,8 @@ func (f *follower) save(isLast bool) error {
 		s.NotBefore = f.notBefore
 		s.Filter = f.o.Filter
 		s.Dated = f.dated
+		s.CaughtUp = f.caughtUp
+		s.Inherited = f.inherited && f.cursor == ""
 	}
 	if f.byPosition {
 		s.Alive = f.alive

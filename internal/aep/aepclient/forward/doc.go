@@ -6,7 +6,7 @@
 // for a service. webhook.go makes one attempt, reply.go reads the answer, and
 // forward.go paces and repeats the attempts. waiting.go holds back questions that
 // may soon be answered, without holding up other events. state.go gives each
-// webhook its own state file.
+// webhook and token its own state file, and inherit.go chooses where a new one starts.
 //
 // Thread rule: Run works in the caller's goroutine, and in one for the questions that
 // wait. A mutex makes them take turns.

@@ -16,6 +16,7 @@ import (
 // Suffixes of the files beside the state file.
 const (
 	lockSuffix        = ".lock"
+	useSuffix         = ".use"
 	hostSuffix        = ".host"
 	announcedSuffix   = ".announced"
 	waitingSuffix     = ".waiting"

@@ -62,7 +62,7 @@ func TestAQuestionFromARunWithoutFleetsNamesNone(t *testing.T) {
 	r.Follow.Relay, r.Follow.ShowFleet = relay, true
 	text := []byte(strings.TrimSuffix(question, "}") + `,"sluicefleet":"forged"}`)
 	e, _ := render.Parse(text)
-	r.waiting.add(&e, text, time.Time{})
+	r.waiting.add(&e, text, time.Time{}, "")
 	if err := r.settleFirstLocked(); err != nil {
 		t.Fatal(err)
 	}

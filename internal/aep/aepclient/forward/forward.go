@@ -21,6 +21,8 @@ type Options struct {
 	Follow follow.Options
 	// StateDir has each webhook's state. It is used if Follow.State is empty.
 	StateDir string
+	// HasSince says that the user has chosen Follow.NotBefore.
+	HasSince bool
 	Webhook  *Webhook
 	// Interval is the shortest time between two requests.
 	Interval time.Duration
@@ -32,6 +34,8 @@ type Options struct {
 	KeepGoing bool
 	// Log receives status lines that are safe for a terminal.
 	Log func(line string)
+
+	origin origin // set by openState, for a state in StateDir
 }
 
 // Run forwards events until ctx ends or, with Follow.Once, the replay ends. With
@@ -143,12 +147,16 @@ func (s *sender) sendLocked(e *render.Event, text []byte) error {
 	case r.outcome == badWebhook && !s.KeepGoing:
 		return fmt.Errorf("%s: check its URL and token; the next run retries %s, and --keep-going sets it aside", r.reason, name)
 	}
+	return s.setAsideLocked(name, text, r.reason)
+}
+
+func (s *sender) setAsideLocked(name string, text []byte, reason string) error {
 	path := s.Follow.State + undeliveredSuffix
 	if err := appendUndelivered(path, text); err != nil {
-		return fmt.Errorf("%s, and %s cannot be set aside: %w", r.reason, name, err)
+		return fmt.Errorf("%s, and %s cannot be set aside: %w", reason, name, err)
 	}
 	s.incomplete = true
-	s.Log(fmt.Sprintf("could not deliver %s: %s; saved in %s", name, r.reason, path))
+	s.Log(fmt.Sprintf("could not deliver %s: %s; saved in %s", name, reason, path))
 	return nil
 }
 

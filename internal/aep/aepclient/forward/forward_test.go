@@ -193,7 +193,7 @@ func TestWaitingQuestionsAreBoundedAndKeepTheirTime(t *testing.T) {
 	add := func(e relaytest.Event, due int64) {
 		e.Type, e.Session = QuestionType, "s"
 		parsed, _ := render.Parse([]byte(e.JSON()))
-		w.add(&parsed, []byte(e.JSON()), time.Unix(due, 0))
+		w.add(&parsed, []byte(e.JSON()), time.Unix(due, 0), "")
 	}
 	add(relaytest.Event{ID: "a"}, 10)
 	add(relaytest.Event{ID: "b"}, 20)

@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
@@ -18,6 +18,13 @@ import (
 const (
 	filePrefix = "file-"
 	urlPrefix  = "url-"
+)
+
+const (
+	// parkedInfix precedes the token's hash in the name of a state that did not run last.
+	parkedInfix = ".of-"
+	// maxParked is how many such states a webhook keeps, each of up to about 90 KiB.
+	maxParked = 256
 )
 
 // stateName returns the name of this webhook's state in Options.StateDir (R4895).
@@ -47,7 +54,9 @@ func (o *Options) openState() (unlock func(), err error) {
 	if unlock, err = lockState(o.Follow.State); err != nil {
 		return nil, err
 	}
-	if err := o.joinHost(); err != nil {
+	o.origin.host = o.nameFor(o.Webhook.url.Host)
+	o.origin.token = digest(o.origin.host, o.Follow.Relay.Token)[:8]
+	if err := o.switchToken(); err != nil {
 		unlock()
 		return nil, fmt.Errorf("state file: %w", err)
 	}
@@ -66,84 +75,77 @@ func originOf(state string) origin {
 	return origin{host, token}
 }
 
-// joinHost records the state's origin, and starts a new state from its host's
-// latest one (R4896). A state that the user has removed is not new, because the
-// record remains.
-func (o *Options) joinHost() error {
-	host := o.nameFor(o.Webhook.url.Host)
-	own := origin{host, digest(host, o.Follow.Relay.Token)[:8]}
-	recorded := originOf(o.Follow.State)
-	if recorded == own {
-		return nil
+func parkedPath(state, token string) string { return state + parkedInfix + token }
+
+// switchToken makes the state file this token's, and parks the last token's (R4895).
+// The next run completes a switch that was interrupted after any step.
+func (o *Options) switchToken() error {
+	state := o.Follow.State
+	last := originOf(state)
+	parked := parkedPath(state, o.origin.token)
+	isOwn := last == o.origin || (last.host == "" && exists(state))
+	// The record of the origin outlasts a state that the user has removed, to start afresh.
+	wasRemoved := last.host != "" && !exists(state) && !exists(parkedPath(state, last.token))
+	var err error
+	switch {
+	case exists(parked):
+		err = stored{origin: o.origin, webhook: state}.note(use{Returned: true})
+	case !isOwn && !wasRemoved:
+		err = o.inherit(parked)
 	}
-	if recorded.host == "" && !exists(o.Follow.State) {
-		if err := o.inherit(own); err != nil {
+	if err != nil {
+		return err
+	}
+	if !isOwn && last.host != "" {
+		if err := park(state, last.token); err != nil {
 			return err
 		}
 	}
-	return client.WriteFile(o.Follow.State+hostSuffix, []byte(own.host+" "+own.token+"\n"))
-}
-
-// inherit copies the host's latest state, if it has one. The state file comes
-// last, so that the next run completes an interrupted copy.
-func (o *Options) inherit(own origin) error {
-	latest, err := latestState(o.StateDir, own)
-	if err != nil || latest == "" {
-		return err
-	}
-	// A state that is named after a file survives a new URL, so its questions are
-	// still its own. Those that another token has read may be another fleet's.
-	name := filepath.Base(latest)
-	isRotated := strings.HasPrefix(name, urlPrefix) && originOf(latest) == own
-	if isRotated || name == own.host {
-		if err := takeQuestions(latest, o.Follow.State); err != nil {
+	if last != o.origin {
+		if err := client.WriteFile(state+hostSuffix, []byte(o.origin.host+" "+o.origin.token+"\n")); err != nil {
 			return err
 		}
 	}
-	o.Log("starting from the cursor in " + latest)
-	return copyFile(latest, o.Follow.State)
-}
-
-// latestState returns the path of the host's state that was saved last, or "".
-// It prefers those of the same token, because another fleet's webhook may be ahead.
-// A state that is for a whole host has origin.host as its name.
-func latestState(dir string, own origin) (string, error) {
-	entries, err := os.ReadDir(dir)
-	var ofHost, ofToken []string
-	for _, entry := range entries {
-		path := filepath.Join(dir, entry.Name())
-		recorded := originOf(path)
-		if recorded == own {
-			ofToken = append(ofToken, path)
-		} else if recorded.host == own.host || entry.Name() == own.host {
-			ofHost = append(ofHost, path)
-		}
-	}
-	return cmp.Or(savedLast(ofToken), savedLast(ofHost)), err
-}
-
-func savedLast(paths []string) (latest string) {
-	var saved time.Time
-	for _, path := range paths {
-		if info, err := os.Stat(path); err == nil && info.ModTime().After(saved) {
-			latest, saved = path, info.ModTime()
-		}
-	}
-	return latest
-}
-
-// takeQuestions copies the announced questions of another state. It moves the
-// waiting ones, unless a running process will send them.
-func takeQuestions(from, to string) error {
-	if err := copyFile(from+announcedSuffix, to+announcedSuffix); err != nil {
-		return err
-	}
-	if !exists(from+waitingSuffix) || exists(to+waitingSuffix) {
+	if !exists(parked) {
 		return nil
 	}
-	if unlock, err := lockState(from); err == nil {
-		defer unlock()
-		return unlessMissing(platform.Rename(from+waitingSuffix, to+waitingSuffix))
+	if err := platform.Rename(parked, state); err != nil {
+		return err
+	}
+	return o.pruneParked()
+}
+
+// park sets a token's state aside. Its questions go on waiting, under its name.
+func park(state, token string) error {
+	w := waiting{path: state + waitingSuffix}
+	if err := w.load(); err != nil {
+		return err
+	}
+	for i := range w.questions {
+		w.questions[i].Token = cmp.Or(w.questions[i].Token, token)
+	}
+	if len(w.questions) > 0 {
+		if err := w.save(); err != nil {
+			return err
+		}
+	}
+	return unlessMissing(platform.Rename(state, parkedPath(state, token)))
+}
+
+// pruneParked removes the oldest states beyond maxParked. Tokens that have never
+// returned go first, so that one which changes at each run displaces no standing one.
+func (o *Options) pruneParked() error {
+	states, err := listStates(o.StateDir)
+	parked := where(states, func(s stored) bool { return s.webhook == o.Follow.State && s.path != s.webhook })
+	if err != nil || len(parked) <= maxParked {
+		return err
+	}
+	passing := where(parked, func(s stored) bool { return !s.use().Returned })
+	standing := where(parked, func(s stored) bool { return s.use().Returned })
+	for _, s := range slices.Concat(passing, standing)[:len(parked)-maxParked] {
+		if err := errors.Join(unlessMissing(os.Remove(s.usePath())), os.Remove(s.path)); err != nil {
+			return err
+		}
 	}
 	return nil
 }

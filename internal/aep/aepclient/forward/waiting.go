@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/aepclient/follow"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
@@ -39,6 +41,10 @@ type waitingQuestion struct {
 	Fleet string `json:"fleet,omitempty"`
 	// HiddenFleet is that of render.Event.
 	HiddenFleet string `json:"hidden_fleet,omitempty"`
+	// Token is the origin.token that read it, or "" for the one that ran last.
+	Token string `json:"token,omitempty"`
+	// Webhook is the Webhook.urlDigest that it was meant for, if that is known.
+	Webhook string `json:"webhook,omitempty"`
 }
 
 func (q *waitingQuestion) parse() (e render.Event, isObject bool) {
@@ -70,14 +76,18 @@ func (w *waiting) indexOf(keys []string) int {
 }
 
 // add keeps a question once. Its repetition for the terminal does not begin to wait anew.
-func (w *waiting) add(e *render.Event, text []byte, due time.Time) {
+func (w *waiting) add(e *render.Event, text []byte, due time.Time, webhook string) {
 	if w.indexOf(keysOf(e, e.ID)) >= 0 {
 		return
 	}
 	if first := w.indexOf(keysOf(e, e.Cause)); first >= 0 && e.InTerminal() {
 		due = w.questions[first].Due
 	}
-	w.questions = append(w.questions, waitingQuestion{due, keyOf(e, e.ID), bytes.Clone(text), e.Fleet, e.HiddenFleet})
+	w.insert(waitingQuestion{Due: due, Key: keyOf(e, e.ID), Event: bytes.Clone(text), Fleet: e.Fleet, HiddenFleet: e.HiddenFleet, Webhook: webhook})
+}
+
+func (w *waiting) insert(q waitingQuestion) {
+	w.questions = append(w.questions, q)
 	slices.SortStableFunc(w.questions, func(a, b waitingQuestion) int { return a.Due.Compare(b.Due) })
 }
 
@@ -95,7 +105,7 @@ func (s *sender) postponeLocked(e *render.Event, text []byte) error {
 	if !e.Time.IsZero() && e.Time.Before(asked) {
 		asked = e.Time
 	}
-	s.waiting.add(e, text, asked.Add(s.OpenFor))
+	s.waiting.add(e, text, asked.Add(s.OpenFor), s.Webhook.urlDigest())
 	for s.waiting.isOverfull() {
 		if err := s.settleFirstLocked(); err != nil {
 			return err
@@ -139,21 +149,61 @@ func (s *sender) settleFirstLocked() error {
 		// An earlier run did not ask for fleets, and the webhook now trusts the attribute.
 		text = aep.AppendWithFleet(nil, text, "")
 	}
-	closed, err := s.isClosed(&e)
+	// Another token's question may be of another fleet, whose sessions can have the same names.
+	isForeign := first.Token != "" && first.Token != s.origin.token && !s.canRead(&e)
+	var closed bool
+	var err error
+	if !isForeign {
+		closed, err = s.isClosed(&e)
+	}
 	if s.ctx.Err() != nil {
 		return s.ctx.Err()
 	}
 	if err != nil {
 		s.Log(fmt.Sprintf("cannot tell whether %s is still open: %v", nameOf(&e), err))
 	}
-	if closed {
+	switch {
+	case closed:
 		s.Log("skipped " + nameOf(&e) + ": it is no longer open")
-	} else if err := s.sendLocked(&e, text); err != nil {
+	case isForeign && first.Webhook != "" && first.Webhook != s.Webhook.urlDigest():
+		err = s.setAsideLocked(nameOf(&e), text, "it was read with another token, for another URL")
+	default:
+		err = s.sendLocked(&e, text)
+	}
+	if err != nil {
 		return err
 	}
 	s.waiting.questions = slices.Delete(s.waiting.questions, 0, 1)
 	return nil
 }
+
+// canRead reports whether the relay gives a question to this run's token.
+func (s *sender) canRead(e *render.Event) bool {
+	ctx, cancel := context.WithTimeout(s.ctx, checkTimeout)
+	defer cancel()
+	filter, err := follow.Selection{Sessions: []string{e.Session}, Types: []string{QuestionType}}.Filter()
+	if err != nil {
+		return false
+	}
+	err = follow.Follow(ctx, follow.Options{Relay: s.Follow.Relay, Filter: filter, Once: true}, search{e})
+	return errors.Is(err, errFound)
+}
+
+var errFound = errors.New("found")
+
+// search is a follow.Sink that ends with errFound at the wanted event.
+type search struct{ wanted *render.Event }
+
+func (s search) Event(text []byte) error {
+	e, _ := render.Parse(text)
+	if e.ID == s.wanted.ID && e.Source == s.wanted.Source && e.Time.Equal(s.wanted.Time) {
+		return errFound
+	}
+	return nil
+}
+
+func (search) Notice(follow.Notice) {}
+func (search) Flush() error         { return nil }
 
 // isClosed reports whether the relay lists the question's session, with all its open
 // questions, and this one is not among them.
