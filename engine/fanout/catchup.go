@@ -34,6 +34,8 @@ type catchUp struct {
 	// See catchup_skip.go.
 	toSkip    []*Member            // served before the current round over members continues
 	skippedAt [skipShare]logOffset // how far the log was matched when the latest rounds began, newest first
+	// stretches is shared by the self-paced members, until there is nothing left to skip.
+	stretches map[stretchKey]stretch
 
 	windows windows
 	seeker  seeker

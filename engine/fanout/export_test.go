@@ -94,3 +94,12 @@ func (w *Waker) RouteBlocks() (count int) {
 
 // Active tells whether the loop reads new entries of the log, and so must be woken after an append.
 func (s *Set) Active() bool { return s.matcher.active.Load() }
+
+// CopiedRecords returns how many of the records in m's queue it shares with no group.
+func (m *Member) CopiedRecords() (n int) {
+	m.lag.queue.each(func(r *Record) { n += int(boolByte(r.own != nil)) })
+	return n
+}
+
+// Stretches returns how many stretches the set keeps for its self-paced members.
+func (s *Set) Stretches() int { return len(s.catchUp.stretches) }

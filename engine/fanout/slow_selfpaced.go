@@ -2,6 +2,7 @@ package fanout
 
 import (
 	"time"
+	"unique"
 
 	"github.com/sluice-relay/sluice/engine/stream"
 )
@@ -12,20 +13,15 @@ import (
 // did not queue, and it resumes at the first of them.
 func (m *Member) switchToLog(rest []Record) {
 	m.notePlace(rest[0].entry, true)
+	key := unique.Make(m.group.key)
 	m.leaveGroup(rest)
+	m.former.key = key
 	m.cursor = rest[0].entry.Pos()
 	m.state, m.selfPaced = stateCatchUp, true
 	m.set.catchUp.members.put(m, struct{}{})
 	if m.set.slow.stalled(m) {
 		m.set.catchUp.skipSoon(m)
 	}
-}
-
-// lookahead records that the log entries in [from, to) hold count frames for a member that
-// reads the log at its own pace, and that all of those frames may be dropped if it stalls.
-type lookahead struct {
-	from, to stream.Pos
-	count    int64
 }
 
 // lookAhead counts the droppable entries ahead of a self-paced member (one that reads the log
@@ -40,7 +36,7 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 	defer func() { s.slow.watched.put(m, p) }()
 	a := &p.ahead
 	if a.from != m.cursor {
-		*a = lookahead{from: m.cursor, to: m.cursor}
+		*a = stretch{from: m.cursor, to: m.cursor}
 		return true
 	}
 	k := s.catchUp.seeker.begin(false, m.subs...)
@@ -48,21 +44,12 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 		if k.late(deadline) {
 			return false
 		}
-		e, err := s.log.At(a.to)
-		if err != nil {
-			return true
+		next := m.stretchFrom(a.to, k)
+		if next.to == a.to {
+			break
 		}
-		before := a.count
-		for _, sub := range m.subs {
-			if sub.mirrors || !sub.Selector.Match(e.Event) {
-				continue
-			}
-			if !e.Droppable {
-				return true
-			}
-			a.count++
-		}
-		a.to = k.after(a.to, s.matcher.cursor, a.count > before)
+		a.to = next.to
+		a.count += next.count
 	}
 	return true
 }
@@ -86,19 +73,20 @@ func (l *lag) queuedCopies() int { return min(l.copies, len(l.queue.runs)-l.queu
 
 // queueStalled saves a member that has stalled from being overtaken by the log. It moves it to the
 // matcher's cursor. Beyond SoftBytes, the droppable entries on the way are shed (dropped). The
-// others are queued, and beyond HardBytes the member is disconnected. One that has used its share
-// of memory stops at the next entry that it must get, and stays as long as the log holds that.
-// queueStalled returns false if the deadline came first.
+// others are queued, and a member that is over HardBytes even after shedQueue is disconnected. One
+// that has used its share of memory, or would need more for shedQueue, stops at the next entry
+// that it must get, and stays as long as the log holds that. queueStalled returns false if the
+// deadline came first.
 func (m *Member) queueStalled(deadline time.Time) bool {
 	s := m.set
 	if m.lag == nil {
 		m.lag = s.slow.newLag()
 	}
 	if a := s.slow.watched.get(m).ahead; a.from == m.cursor {
-		m.cursor = a.to
-		m.countShed(a.count)
+		m.shedStretch(a)
 	}
 	share := s.slow.shareOf(m)
+	isFull := false // the queue is over HardBytes, and cannot be shed
 	k := s.catchUp.seeker.begin(false, m.subs...)
 	for m.cursor < s.matcher.cursor {
 		if k.late(deadline) {
@@ -109,81 +97,97 @@ func (m *Member) queueStalled(deadline time.Time) bool {
 			s.disconnect(m, DisconnectOverrun)
 			return true
 		}
-		selected := false
-		mustWait := !e.Droppable && m.lag.queuedCopies() >= share
-		for i, sub := range m.subs {
-			if sub.mirrors || !sub.Selector.Match(e.Event) {
-				continue
-			}
-			if mustWait {
-				return true
-			}
-			selected = true
-			if !m.queueEntry(e, i, share) {
+		frames := m.framesOf(e)
+		if frames == 0 {
+			m.cursor = k.after(m.cursor, s.matcher.cursor, false)
+			continue
+		}
+		if !isFull && m.QueuedBytes() > s.limits.HardBytes {
+			isFull = !m.shedQueue(share)
+			if !isFull && m.QueuedBytes() > s.limits.HardBytes {
 				s.disconnect(m, DisconnectHardLimit)
 				return true
 			}
 		}
-		m.cursor = k.after(m.cursor, s.matcher.cursor, selected)
+		switch {
+		case e.Droppable && m.mustShed(share):
+			m.shedStretch(m.stretchFrom(m.cursor, k))
+		case isFull || m.lag.queuedCopies() >= share:
+			return true
+		default:
+			m.queueEntry(e, share)
+			m.cursor = k.after(m.cursor, s.matcher.cursor, true)
+		}
 	}
 	return true
 }
 
-// queueEntry queues or sheds e for subscription i. It returns false when the
-// member is over HardBytes with nothing left to shed. Droppable entries leave
-// half of the member's share to the others.
-func (m *Member) queueEntry(e *stream.Entry, i, share int) bool {
-	lim := &m.set.limits
-	if m.QueuedBytes() > lim.HardBytes {
-		m.shedQueue()
-	}
-	switch q := m.QueuedBytes(); {
-	case q > lim.HardBytes:
-		return false
-	case e.Droppable && (q > lim.SoftBytes || m.lag.queuedCopies() >= share/2):
-		m.countShed(1)
-	default:
-		r := m.ownRecord(e, m.subs[i], len(e.Frame(nil, m.subs[i].Form)))
+// mustShed reports whether a stalled member has no room for a droppable entry. Those leave half of
+// its share to the others.
+func (m *Member) mustShed(share int) bool {
+	return m.QueuedBytes() > m.set.limits.SoftBytes || m.lag.queuedCopies() >= share/2
+}
+
+// shedStretch sheds a stretch that begins at the member's cursor.
+func (m *Member) shedStretch(a stretch) {
+	m.cursor = a.to
+	m.countShed(a.count)
+}
+
+// queueEntry queues or sheds e for each subscription that selects it.
+func (m *Member) queueEntry(e *stream.Entry, share int) {
+	for i, sub := range m.subs {
+		if !sub.selectsEvent(e) {
+			continue
+		}
+		if e.Droppable && m.mustShed(share) {
+			m.countShed(1)
+			continue
+		}
+		r := m.ownRecord(e, sub, len(e.Frame(nil, sub.Form)))
 		r.sub = uint16(i)
-		r = m.set.slow.standIns.forQueue(m.subs[i], r)
+		r = m.set.slow.standIns.forQueue(sub, r)
 		m.lag.copies = m.lag.queuedCopies() + 1
 		m.lag.queue.push([]Record{r}, int64(r.size), nil)
 	}
-	return true
 }
 
-// shedQueue sheds the droppable records beyond SoftBytes, which were queued
-// before the member was known to have stalled.
-func (m *Member) shedQueue() {
+// shedQueue sheds the droppable records beyond SoftBytes, which were queued before the member was
+// known to have stalled. The records within SoftBytes stay shared with its former group, but those
+// that are kept beyond it have to be copied. If they are more than share, shedQueue changes
+// nothing, and returns false.
+func (m *Member) shedQueue(share int) bool {
+	q := &m.lag.queue
+	next := q.prefix(m.set.limits.SoftBytes - m.out.UnsentBytes())
 	var kept []Record
-	var bytes int64
-	room := m.set.limits.SoftBytes - m.out.UnsentBytes()
 	before := make(map[memberPosKey]position) // a run of shed records
-	m.lag.queue.each(func(r *Record) {
+	for r := range q.after(next.count) {
 		k, own := m.ownKey(r), *r
 		own.own, own.prev = k.sub, m.ownPrev(r)
-		shed := bytes > room && r.entry.Droppable
 		if k.sub.Track && r.entry.Sequenced {
 			if p, ok := before[k]; ok {
 				own.prev = p
 				delete(before, k)
 			}
-			if shed {
+			if r.entry.Droppable {
 				before[k] = own.prev
 			}
 		}
-		if shed {
-			m.countShed(1)
-			return
+		if r.entry.Droppable {
+			continue
+		}
+		if len(kept) == share {
+			return false
 		}
 		kept = append(kept, own)
-		bytes += int64(r.size)
-	})
+	}
+	if len(kept) > 0 {
+		next.push(kept, int64(sizeOf(kept)), nil)
+	}
 	for k, p := range before {
 		m.base.swap(k, p)
 	}
-	m.lag.queue.clear()
-	if len(kept) > 0 {
-		m.lag.queue.push(kept, bytes, nil)
-	}
+	m.countShed(int64(q.count - next.count))
+	*q = next
+	return true
 }

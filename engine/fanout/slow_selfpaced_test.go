@@ -51,3 +51,67 @@ func TestStalledBacklogInShortTurns(t *testing.T) {
 		}
 	}
 }
+
+// leastShare is what each of a besideCrowd's stalled members may copy.
+const leastShare = 256
+
+// stallInBurst returns a reader of the crowd that has stalled with a full queue, and for which
+// the log then holds further events. Its queue has so many notices beyond SoftBytes, and some
+// within. It also returns the numbers of all notices.
+func stallInBurst(t *testing.T, beyond int) (b *besideCrowd, notices []int64) {
+	b = newBesideCrowd(t, 100_000, true)
+	publishNotices := func(count int) {
+		for i := range int64(count) {
+			notices = append(notices, b.seq+i)
+		}
+		b.publish("s", count, simloop.Notice)
+	}
+	publishNotices(500)
+	b.publish("s", 2000, simloop.Debug)
+	publishNotices(beyond)
+	for range 9 {
+		b.publish("s", 1000, simloop.Debug)
+	}
+	b.stall()
+	return b, notices
+}
+
+// Covers R420.
+func TestSheddingAQueueCopiesAtMostAShare(t *testing.T) {
+	for beyond, isShed := range map[int]bool{0: true, leastShare: true, leastShare + 1: false} {
+		b, notices := stallInBurst(t, beyond)
+		notices = append(notices, b.seq)
+		b.publish("s", 1, simloop.Notice)
+		events := int(b.seq) - 2 // without the crowd's
+		b.publish("other", crowdLogEntries/2, simloop.Debug)
+		m := b.reader.Member
+		wantCopies := 0
+		if isShed {
+			wantCopies = beyond + 1
+		}
+		if m.CopiedRecords() != wantCopies || (m.QueuedBytes() < 200_000) != isShed {
+			t.Errorf("%d notices: %d records are copied, and %d bytes queued", beyond, m.CopiedRecords(), m.QueuedBytes())
+		}
+		b.wake(b.reader, events, notices)
+	}
+}
+
+// Covers R420.
+func TestAMemberWhoseQueueStaysWholeIsOvertakenOnlyAtANotice(t *testing.T) {
+	for _, c := range []struct {
+		beyond int
+		next   simloop.Severity
+		want   fanout.DisconnectReason
+	}{
+		{leastShare, simloop.Notice, 0},
+		{leastShare + 1, simloop.Debug, 0},
+		{leastShare + 1, simloop.Notice, fanout.DisconnectOverrun},
+	} {
+		b, _ := stallInBurst(t, c.beyond)
+		b.publish("s", 1, c.next)
+		b.outlastsTheLog()
+		if b.reader.Reason != c.want {
+			t.Errorf("%d notices, then severity %d: disconnected: %v", c.beyond, c.next, b.reader.Reason)
+		}
+	}
+}
