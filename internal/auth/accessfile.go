@@ -61,7 +61,7 @@ func ParseAccess(path string, text []byte) (*Access, error) {
 	}
 	signed.ReserveFleets(c.Issuers)
 	c.erased = readErased(root.table("fleet"), c.Issuers, time.Now())
-	signed.ShareRevocations(c.Issuers, signed.FleetRevocations{Erased: c.erased, RevokedBefore: readRevokedFleets(root.table("fleet"))})
+	signed.ShareRevocations(c.Issuers, readFleetRevocations(root.table("fleet"), c.erased))
 	if named, most := len(c.namedFleets()), cmp.Or(c.MaxFleets, DefaultMaxFleets); named > most {
 		root.failAt("max_fleets", fmt.Errorf("%d fleets, including %q, are more than %d (max_fleets)", named, DefaultFleet, most))
 	}
@@ -80,6 +80,7 @@ func suspectText(text []byte, line int) []byte {
 }
 
 func readFleets(t table) map[string]FleetLimits {
+	revokingKeys := []string{ErasedKey, revokedKey, subjectKey}
 	fleets := map[string]FleetLimits{}
 	for _, name := range t.keys() {
 		if _, ok := t.values[name].(map[string]any); !ok {
@@ -88,9 +89,9 @@ func readFleets(t table) map[string]FleetLimits {
 			t.failAt(name, &FieldError{"fleet", errFleetName})
 		}
 		own := t.table(name)
-		limits := readFleetLimits(own, ErasedKey, revokedKey)
+		limits := readFleetLimits(own, revokingKeys...)
 		// A table that only revokes tokens names no fleet, and so reserves no place (R3900, R4791).
-		isBound := func(key string) bool { return key != ErasedKey && key != revokedKey }
+		isBound := func(key string) bool { return !slices.Contains(revokingKeys, key) }
 		if len(own.values) == 0 || slices.ContainsFunc(own.keys(), isBound) {
 			fleets[name] = limits
 		}
@@ -215,12 +216,12 @@ func readToken(t table) (d digest) {
 // readIssuer adds an issuer, whose key file is relative to dir.
 func (c *Access) readIssuer(t table, dir string) {
 	t.only("keys", "issuer", "audience", "skew", "fleet", "may", "subjects", "claims", "scope_prefix", "fleets", "revoked_ids", revokedKey,
-		"subject", "namespaces", "except_namespaces")
+		subjectKey, "namespaces", "except_namespaces")
 	spec := signed.IssuerSpec{
 		Keys: t.text("keys"), Issuer: t.text("issuer"), Audience: t.text("audience"), Skew: t.text("skew"),
 		Fleet: t.text("fleet"), May: t.texts("may"), Claims: map[string]string{},
 		Subjects: readAdmitted(t, "subjects"), ScopePrefix: t.text("scope_prefix"), Fleets: readFleetIDs(t),
-		RevokedIDs: t.texts("revoked_ids"), RevokedBefore: t.time(revokedKey), RevokedSubjects: readRevokedSubjects(t.table("subject")),
+		RevokedIDs: t.texts("revoked_ids"), RevokedBefore: t.time(revokedKey), RevokedSubjects: readRevokedSubjects(t.table(subjectKey)),
 		Namespaces: readAdmitted(t, "namespaces"), ExceptNamespaces: t.texts("except_namespaces"),
 	}
 	for ours, theirs := range t.table("claims").values {

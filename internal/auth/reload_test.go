@@ -114,7 +114,8 @@ func variedFiles() (files []string) {
 	const bounds = "buffer=1;max_sessions=1;buffer_bytes=1;bytes_per_second=1;events_per_second=1;max_connections=1;owners=true"
 	add("max_fleets=9;"+everybody, "", "[fleet_defaults];"+bounds, "[fleet.blue];"+bounds,
 		"[fleet.blue];erased=2020-01-01T00:00:00Z", "[fleet.blue];erased=2025-01-01T00:00:00Z", "[fleet.green];erased=2025-01-01T00:00:00Z",
-		"[fleet.blue];revoked_before=2020-01-01T00:00:00Z", "[fleet.blue];revoked_before=2025-01-01T00:00:00Z")
+		"[fleet.blue];revoked_before=2020-01-01T00:00:00Z", "[fleet.blue];revoked_before=2025-01-01T00:00:00Z",
+		"[fleet.blue];subject.ann.revoked_before=2025-01-01T00:00:00Z", "[fleet.green];subject.ann.revoked_before=2025-01-01T00:00:00Z")
 	return files
 }
 

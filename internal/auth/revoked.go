@@ -4,24 +4,29 @@ import (
 	"errors"
 	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/auth/signed"
 )
 
-// revokedKey is the key of an issuer, of one of its subjects or of a fleet that revokes the
+// revokedKey is the key of an issuer, a fleet or a subject that revokes the
 // signed tokens with an earlier iat.
 const revokedKey = "revoked_before"
 
-// readRevokedFleets returns the times of the tables under [fleet] that have revokedKey (R4791).
-func readRevokedFleets(fleets table) map[string]time.Time {
-	revoked := map[string]time.Time{}
+// subjectKey is the table of an issuer or of a fleet that has a revokedKey for single subjects.
+const subjectKey = "subject"
+
+// readFleetRevocations returns what the tables under [fleet] revoke (R4791, R4792), with the erasures.
+func readFleetRevocations(fleets table, erased map[string]time.Time) signed.FleetRevocations {
+	r := signed.FleetRevocations{Erased: erased, RevokedBefore: map[string]time.Time{}, Subjects: map[string]map[string]time.Time{}}
 	for _, name := range fleets.keys() {
-		if at := fleets.table(name).time(revokedKey); !at.IsZero() {
-			revoked[name] = at
-		}
+		own := fleets.table(name)
+		r.RevokedBefore[name] = own.time(revokedKey)
+		r.Subjects[name] = readRevokedSubjects(own.table(subjectKey))
 	}
-	return revoked
+	return r
 }
 
-// readRevokedSubjects returns the times of the tables under [issuer.subject] (R4792).
+// readRevokedSubjects returns the times of the tables under a subjectKey (R4792).
 func readRevokedSubjects(subjects table) map[string]time.Time {
 	revoked := map[string]time.Time{}
 	for _, sub := range subjects.keys() {

@@ -38,6 +38,7 @@ func TestRevokedBeforeEndsOnlyItsFleetOrSubject(t *testing.T) {
 	}
 	earlier := tokenIssuedAt(`"iat":1699999999,`)
 	for _, added := range []string{
+		"[fleet.blue];" + account + at,
 		"[fleet.blue];" + at, account + at, "[issuer.subject.'system:serviceaccount:blue:agent'];" + at,
 		clusterTable + "namespaces=['green'];" + account + at, // another table of its issuer
 		account + at + clusterTable + "namespaces=['green'];" + account + "revoked_before=2020-01-01T00:00:00Z",
@@ -48,13 +49,19 @@ func TestRevokedBeforeEndsOnlyItsFleetOrSubject(t *testing.T) {
 		f("listed", grant+pods, added, nil)
 	}
 	f(earlier, pods, "[fleet.green];"+at, nil)
+	f(earlier, pods, "[fleet.green];"+account+at, nil)
+	f(earlier, pods, "[fleet.blue];subject.other."+at, nil)
 	f(earlier, pods, "subject.'system:serviceaccount:blue:other'."+at, nil)
 	f(earlier, pods, peopleTable+account+at, nil) // another issuer
 
 	const later = "revoked_before=2025-01-01T00:00:00Z"
 	f(signClaims(personClaims), peopleTable+"claims.sub='other';", "subject.ann."+later, ErrRevoked)
 	f(signClaims(personClaims), peopleTable+"claims.sub='other';", "subject.green."+later, ErrRevoked)
+	f(signClaims(personClaims), peopleTable+"claims.sub='other';", "[fleet.blue];subject.ann."+later, ErrRevoked)
+	f(signClaims(personClaims), peopleTable+"claims.sub='other';", "[fleet.blue];subject.green."+later, ErrRevoked)
+	f(signClaims(personClaims), peopleTable+"claims.sub='other';", "[fleet.red];subject.ann."+later, nil)
 	f(signClaims(personClaims), peopleTable+"fleets={blue='default'};", "[fleet.default];"+later, ErrRevoked)
+	f(signClaims(personClaims), peopleTable+"fleets={blue='default'};", "[fleet.default];subject.ann."+later, ErrRevoked)
 }
 
 // Covers R4791.
@@ -62,11 +69,12 @@ func TestARevokedFleetIsNeitherNamedNorWithheld(t *testing.T) {
 	const at = "revoked_before=2020-01-01T00:00:00Z;"
 	r := newReloader(t)
 	r.StartWithholding()
-	r.load("[fleet.blue];" + at + "[fleet.red];buffer=7;" + at + "[fleet.green]")
-	if named := r.NamedFleets(); named["blue"] || !named["red"] || !named["green"] {
+	r.load("[fleet.blue];" + at + "[fleet.red];buffer=7;" + at + "[fleet.green];[fleet.amber];subject.ann." + at)
+	if named := r.NamedFleets(); named["blue"] || named["amber"] || !named["red"] || !named["green"] {
 		t.Errorf("named fleets: %v", named)
 	}
 	r.check(r.Withheld("blue"))
+	r.check(r.Withheld("amber"))
 }
 
 // Covers R4791, R4792.
@@ -80,12 +88,15 @@ func TestRevokedBeforeErrors(t *testing.T) {
 	const at = "revoked_before = 2020-01-01T00:00:00Z"
 	f("[fleet.blue]\nrevoked_before = 2020-01-01", "line 2: revoked_before: must be a time with a zone")
 	f("[fleet_defaults]\n"+at, "line 2: unknown key")
-	f(jwksIssuer+"subject.ann.revoked_before = '2020'", "revoked_before: must be a time with a zone")
-	f(jwksIssuer+"subject = 'ann'", "subject: must be a table")
-	for _, line := range []string{"subject.ann = 2020-01-01T00:00:00Z", "subject.ann = {}", "subject.example.com." + at, "subject." + at} {
-		f(jwksIssuer+line, "with the name in quotes")
+	f("[fleet_defaults]\nsubject.ann."+at, "unknown key")
+	for _, header := range []string{jwksIssuer, "[fleet.blue]\n"} {
+		f(header+"subject.ann.revoked_before = '2020'", "revoked_before: must be a time with a zone")
+		f(header+"subject = 'ann'", "subject: must be a table")
+		for _, line := range []string{"subject.ann = 2020-01-01T00:00:00Z", "subject.ann = {}", "subject.example.com." + at, "subject." + at} {
+			f(header+line, "with the name in quotes")
+		}
+		f(header+"subject.'ci/*'."+at, "exact subject")
+		f(header+"subject.''."+at, "exact subject")
+		f(header+"subject.'ann@example.com'."+at, "<nil>")
 	}
-	f(jwksIssuer+"subject.'ci/*'."+at, "exact subject")
-	f(jwksIssuer+"subject.''."+at, "exact subject")
-	f(jwksIssuer+"subject.'ann@example.com'."+at, "<nil>")
 }

@@ -55,7 +55,8 @@ func (s Issuers) accepting(t *Token) *Issuer {
 // withPolicyOf is accepting for a [Record] that lacks what its token said.
 func withPolicyOf(tables []*Issuer, t *Token) *Issuer {
 	for _, i := range tables {
-		mayBeRevoked := i.spec.Claims["sub"] != "" && len(i.revokedSubjects) > 0 // its sub is unknown
+		revokesSubjects := len(i.revokedSubjects) > 0 || len(i.revokedFleets.Subjects[t.Fleet]) > 0
+		mayBeRevoked := i.spec.Claims["sub"] != "" && revokesSubjects // its sub is unknown
 		if i.policy == t.policy && !mayBeRevoked && i.checkGrant(&t.Claims, t.Subject) == nil {
 			return i
 		}

@@ -10,6 +10,8 @@ import (
 type FleetRevocations struct {
 	Erased        map[string]time.Time // R3901
 	RevokedBefore map[string]time.Time // R4791
+
+	Subjects map[string]map[string]time.Time // by fleet, then by subject (R4792)
 }
 
 // ShareRevocations has a file's tables refuse the revoked tokens of fleets, and of the
@@ -51,7 +53,11 @@ func (i *Issuer) checkRevoked(c *Claims, sub string) error {
 	if i.revoked[c.ID] {
 		return ErrRevoked
 	}
-	for _, at := range [...]time.Time{i.spec.RevokedBefore, i.revokedFleets.RevokedBefore[c.Fleet], i.revokedSubjects[sub], i.revokedSubjects[c.Subject]} {
+	inFleet := i.revokedFleets.Subjects[c.Fleet]
+	for _, at := range [...]time.Time{
+		i.spec.RevokedBefore, i.revokedSubjects[sub], i.revokedSubjects[c.Subject],
+		i.revokedFleets.RevokedBefore[c.Fleet], inFleet[sub], inFleet[c.Subject],
+	} {
 		if c.IssuedAt.Before(at) {
 			return ErrRevoked
 		}

@@ -115,12 +115,23 @@ func TestRevokedBeforeEndsConnectionsAndDeletesNothing(t *testing.T) {
 	before := now.Add(-time.Minute)
 	customer, user := follow(t, i.client(n, "acme", "worker", before)), follow(t, i.client(n, "stays", "ann", before))
 	colleague := follow(t, i.client(n, "stays", "bob", before))
+	member := follow(t, i.client(n, "stays", "cat", before))
+	namesake := follow(t, i.client(n, "other", "bob", before))
 	n.editAccess(func(text string) string {
-		return text + fmt.Sprintf("subject.ann.revoked_before = %s\n[fleet.acme]\nrevoked_before = %[1]s\n", now.Format(time.RFC3339))
+		return text + fmt.Sprintf(`subject.ann.revoked_before = %s
+[fleet.acme]
+revoked_before = %[1]s
+[fleet.stays]
+subject.cat.revoked_before = %[1]s
+[fleet.other]
+subject.bob.revoked_before = %[1]s
+`, now.Format(time.RFC3339))
 	})
 	fixture.NoError(t, n.Signal(syscall.SIGHUP))
 	awaitBlock(t, customer, ": token-revoked")
 	awaitBlock(t, user, ": token-revoked")
+	awaitBlock(t, member, ": token-revoked")
+	awaitBlock(t, namesake, ": token-revoked")
 	n.publish("stays", otherMark)
 	awaitBlock(t, colleague, otherMark)
 	fixture.WantStatusText(t, "a later token", i.client(n, "acme", "worker", now).Get(t, "/sessions"), 200, formerMark)
