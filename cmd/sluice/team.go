@@ -63,6 +63,8 @@ const inviteHelp = `Gives a person access to one fleet. Run it as root on the re
 It prints her invitation for "sluice login", which holds her own token and one for
 her adapter that may only publish. The relay keeps only their hashes, so the
 invitation cannot be shown again. A running relay accepts it within a second.
+If the relay would refuse the access file, invite prints the invitation, but fails
+and says what to correct.
 
 It says whether sessions in the fleet have owners (see "sluice init"). If so, she
 may answer only her own agents, and those of the people in --answers-for. That
@@ -83,6 +85,9 @@ A running relay ends her connections within a second. Her events stay. The name
 must match exactly; a warning lists other spellings of it that still have access.
 If one differs only in its Unicode form, as an accent can, revoke removes the
 exact name, but fails and shows how to write the other.
+
+If the relay would refuse the access file, revoke saves its change, but fails and
+says why. She keeps her access until you have corrected that.
 
 Exit codes: 0 done, 1 failed or no such person, 78 usage.`
 
@@ -288,13 +293,13 @@ func (a *app) runInvite(cmd *cli.Command, m team.Machine) error {
 	if err != nil {
 		return cmdline.UsageError{Err: err}
 	}
-	invitation, warnings, err := m.Invite(person, strings.TrimRight(cmd.String("address"), "/"))
-	if err != nil {
-		return err
+	invitation, warnings, inviting := m.Invite(person, strings.TrimRight(cmd.String("address"), "/"))
+	if !team.Saved(inviting) {
+		return inviting
 	}
 	if _, err := fmt.Fprintln(a.Stdout, invitation.Encode()); err != nil {
 		_, _, undoing := m.Revoke(person.Name, person.Fleet) // nobody has the tokens
-		if errors.Is(undoing, team.ErrOtherForm) {
+		if team.Saved(undoing) || errors.Is(undoing, team.ErrOtherForm) {
 			return err
 		}
 		return errors.Join(err, undoing)
@@ -306,7 +311,7 @@ func (a *app) runInvite(cmd *cli.Command, m team.Machine) error {
 		fmt.Fprintf(a.Stderr, noOwnersText, person.Fleet, auth.FleetTable(person.Fleet), invitation.AccessFile)
 	}
 	fmt.Fprintf(a.Stderr, invitedText, person.Name, invitation.URL)
-	return nil
+	return inviting
 }
 
 // checkAddress refuses an address that login would refuse.

@@ -87,6 +87,35 @@ func TestTeamCommands(t *testing.T) {
 	f("revoke alice", cmdline.ExitFailed, "wall (blue)")
 }
 
+// Covers R4935.
+func TestInviteAndRevokeFailIfTheRelayRefusesTheFile(t *testing.T) {
+	root := t.TempDir()
+	f := func(line string, code int) (stdout string) {
+		t.Helper()
+		o := run(t, nil, append(strings.Fields(line), "--root", root)...)
+		if o.Code != code || strings.Contains(o.Stderr, `grant "ci": the token is an unexpanded`) != (code == cmdline.ExitFailed) {
+			t.Errorf("%s: want exit %d: %+v", line, code, o)
+		}
+		return o.Stdout
+	}
+	f("init --domain relay.sluice.test", cmdline.ExitOK)
+	const grant = "[[grant]]\nname = 'ci'\nmay = ['publish']\ntoken = '${CI_TOKEN}'\n"
+	fixture.NoError(t, os.WriteFile(filepath.Join(root, "etc", "sluice", "access.toml"), []byte(grant), 0o640))
+
+	if _, err := auth.ParseInvitation(f("invite alice --fleet blue", cmdline.ExitFailed)); err != nil {
+		t.Errorf("the saved grants have no invitation: %v", err)
+	}
+	for range 2 { // the second time, only the relay still has her grants
+		if stdout := f("revoke alice", cmdline.ExitFailed); stdout != "" {
+			t.Errorf("revoke says %q", stdout)
+		}
+	}
+	f("revoke ci", cmdline.ExitOK)
+	if people := f("people --json", cmdline.ExitOK); people != "" {
+		t.Errorf("left in the file: %s", people)
+	}
+}
+
 // R1654
 func TestInitSetsTheLimitsOfTheHistory(t *testing.T) {
 	root := t.TempDir()

@@ -14,10 +14,12 @@ func (c Config) CheckAccess() error {
 	if c.AccessFile == "" {
 		return settings.Join(err)
 	}
-	return settings.Join(err, c.checkAccessFile(tokens))
+	return settings.Join(err, c.CheckAccessFile(tokens))
 }
 
-func (c Config) checkAccessFile(tokens []string) error {
+// CheckAccessFile returns why a relay with these plain tokens would refuse its access
+// file, at a start or a reload. Loops must not call it.
+func (c Config) CheckAccessFile(tokens []string) error {
 	access, err := auth.ReadAccessFile(c.AccessFile)
 	if err == nil {
 		err = access.CheckTokens(c.AccessFile, c.Public())

@@ -4,9 +4,10 @@
 // It only edits the files in /etc/sluice of a [Machine]. It never talks to the
 // relay or to systemd: the relay watches its access file (R604), and has no route
 // that changes grants. To find that file and the relay's address, the package reads
-// the environment files as the unit does. Whether the relay can read a certificate,
-// it works out from owners, modes and what the unit hides, because a disk image has
-// no relay to ask.
+// the environment files as the unit does. Whether the relay can read a file, it
+// works out from owners, modes and what the unit hides, and whether it accepts an
+// access file, with the relay's own check. A disk image has no relay to ask, and a
+// relay that is stopped or slow must not fail an edit.
 //
 // Invariants:
 //

@@ -1,9 +1,11 @@
 package team
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -13,7 +15,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
-// edit replaces the access file with what change makes of it (R1324).
+// ErrNotInForce means that an edit has changed the file, but that the relay refuses it (R4935).
+var ErrNotInForce = errors.New("the change is saved, but has no effect yet")
+
+// Saved reports whether an edit that has returned err is in the file.
+func Saved(err error) bool { return err == nil || errors.Is(err, ErrNotInForce) }
+
+// edit replaces the access file with what change makes of it (R1324). It does so even
+// if the relay refuses the result, so that the grants at fault can be revoked one by one.
 func (m Machine) edit(change func(_ auth.AccessText, env map[string]string) (auth.AccessText, error)) error {
 	unlock, err := m.lock()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -29,9 +38,59 @@ func (m Machine) edit(change func(_ auth.AccessText, env map[string]string) (aut
 	}
 	access, err = change(access, env)
 	if err != nil {
+		if refusal := m.checkReload(env); refusal != nil { // a person who is missing may still have access
+			return fmt.Errorf("according to the file, %w\nBut %w", err, refusal)
+		}
 		return err
 	}
-	return m.replace(m.path(env[config.EnvAccess]), access.Bytes())
+	if err := m.replace(m.path(env[config.EnvAccess]), access.Bytes()); err != nil {
+		return err
+	}
+	if err := m.checkReload(env); err != nil {
+		return fmt.Errorf("%w: %w", ErrNotInForce, err)
+	}
+	return nil
+}
+
+// checkReload returns why a relay with these variables would not reload its access file.
+// A wrong setting or token file is no reason, because a running relay keeps the previous one.
+func (m Machine) checkReload(env map[string]string) error {
+	cfg, _ := config.FromMap(withListeners(env))
+	cfg.AccessFile = m.path(env[config.EnvAccess])
+	if cfg.TokenFile != "" {
+		cfg.TokenFile = m.path(cfg.TokenFile)
+	}
+	tokens, _ := cfg.Tokens()
+	err := cmp.Or(m.checkReadable(env[config.EnvAccess]), cfg.CheckAccessFile(tokens))
+	if err != nil {
+		return fmt.Errorf("the relay refuses the access file and keeps its previous grants: %w", err)
+	}
+	return nil
+}
+
+// withListeners adds the addresses that the packaged units give the relay, which decide
+// whether it is public. sluice-tls.socket listens on every interface.
+func withListeners(env map[string]string) map[string]string {
+	all := map[string]string{"AEP_HOST": "127.0.0.1"}
+	if env[config.EnvTLSCert] != "" {
+		all[config.EnvTLSHost] = "0.0.0.0"
+	}
+	maps.Copy(all, env)
+	return all
+}
+
+// checkReadable fails if the machine has the relay's user, and that user may not read a file.
+func (m Machine) checkReadable(name string) error {
+	relay, hasGroup := m.serviceUser()
+	if !hasGroup || relay.user < 0 {
+		return nil
+	}
+	info, err := os.Stat(m.path(name))
+	if err != nil {
+		return err
+	}
+	_, err = m.checkPermission(relay, name, info)
+	return err
 }
 
 // readAccess returns the access file, and the relay's variables, which name it.

@@ -39,7 +39,8 @@ type Invited struct {
 }
 
 // Invite adds a person's grant and her adapter's, and returns their tokens
-// (R1323). An empty address stands for the one that init was given.
+// (R1323). An empty address stands for the one that init was given. After
+// [ErrNotInForce], the tokens are in the file too.
 func (m Machine) Invite(person *auth.Grant, address string) (i Invited, warnings []string, err error) {
 	i.Invitation = auth.Invitation{URL: address, Token: newToken(), AdapterToken: newToken()}
 	err = m.edit(func(a auth.AccessText, env map[string]string) (_ auth.AccessText, err error) {
@@ -97,7 +98,7 @@ func likelyTypos(grants []*auth.Grant, person *auth.Grant) (warnings []string) {
 
 // Revoke removes the grants of a person and of her adapter from a fleet, or from
 // all if fleet is "" (R1325). It returns the fleets that she has left. After
-// [ErrOtherForm], the exact name has no access either (R3051).
+// [ErrOtherForm], the exact name is gone from the file too (R3051).
 func (m Machine) Revoke(name, fleet string) (fleets, warnings []string, err error) {
 	hers := grantsOf(name, fleet)
 	var remaining string
@@ -116,8 +117,9 @@ func (m Machine) Revoke(name, fleet string) (fleets, warnings []string, err erro
 		}
 		return a.Without(hers)
 	})
-	if err == nil && remaining != "" {
-		err = fmt.Errorf("removed %s from %s, but %w; %s", spell(name), strings.Join(fleets, ", "), ErrOtherForm, howToRevoke(remaining))
+	if Saved(err) && remaining != "" {
+		otherForm := fmt.Errorf("removed %s from %s, but %w; %s", spell(name), strings.Join(fleets, ", "), ErrOtherForm, howToRevoke(remaining))
+		err = errors.Join(err, otherForm)
 	}
 	return fleets, warnings, err
 }
