@@ -144,7 +144,7 @@ func (a *app) teamCommands() []*cli.Command {
 			&cli.StringFlag{Name: "tls-cert", Usage: "PEM `FILE` of your own certificate and its chain", DefaultText: "one from Let's Encrypt", TakesFile: true},
 			&cli.StringFlag{Name: "tls-key", Usage: "PEM `FILE` of the private key of --tls-cert", TakesFile: true},
 			&cli.StringFlag{Name: "history", Usage: "maximum `SIZE` of the event history", DefaultText: team.DefaultHistorySize},
-			&cli.StringFlag{Name: "history-age", Usage: "maximum `AGE` of its events", DefaultText: team.DefaultHistoryAge},
+			&cli.StringFlag{Name: "history-age", Usage: "maximum `AGE` of its events, at least 1h", DefaultText: team.DefaultHistoryAge},
 			&cli.BoolFlag{Name: "owners", Usage: "let people answer only their own agents, unless you pass --owners=false", Value: true},
 			root(),
 		},

@@ -130,7 +130,9 @@ func TestInitSetsTheLimitsOfTheHistory(t *testing.T) {
 	f(cmdline.ExitUsage, "not a size", "--history=20G")
 	f(cmdline.ExitUsage, "at least 1MiB", "--history=20")
 	f(cmdline.ExitUsage, "--history: ", "--history=1GiB\nAEP_TOKEN=x")
-	f(cmdline.ExitUsage, "--history-age: ", "--history-age=5s")
+	for _, age := range []string{"5s", "6m", "59m59s"} {
+		f(cmdline.ExitUsage, "m means minutes", "--history-age="+age)
+	}
 	f(cmdline.ExitUsage, "needs a unit", "--history-age=90")
 	f(cmdline.ExitUsage, "--history-age: ", "--history-age=3months")
 	f(cmdline.ExitOK, "Wrote", "--history=20GiB", "--history-age=90d")
@@ -138,6 +140,7 @@ func TestInitSetsTheLimitsOfTheHistory(t *testing.T) {
 	f(cmdline.ExitOK, "Kept")
 	f(cmdline.ExitFailed, "overwrites nothing", "--history=5GiB")
 	f(cmdline.ExitFailed, "overwrites nothing", "--history-age=7d")
+	f(cmdline.ExitFailed, "overwrites nothing", "--history-age=60m") // valid, but another age
 	text, err := os.ReadFile(filepath.Join(root, "etc", "sluice", "team.env"))
 	if err != nil || !strings.Contains(string(text), "\nSLUICE_HISTORY=20GiB\nSLUICE_HISTORY_AGE=90d\n") {
 		t.Errorf("team.env: %v\n%s", err, text)

@@ -3,6 +3,7 @@ package team
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -28,8 +29,14 @@ type History struct{ Size, Age string }
 // CheckHistorySize refuses a SLUICE_HISTORY that the relay would refuse.
 func CheckHistorySize(size string) error { return checkLimit(envHistory, size) }
 
-// CheckHistoryAge refuses a SLUICE_HISTORY_AGE that the relay would refuse.
-func CheckHistoryAge(age string) error { return checkLimit(envHistoryAge, age) }
+// CheckHistoryAge refuses a SLUICE_HISTORY_AGE that the relay would refuse, and one
+// of less than an hour, whose "m" was probably meant as months.
+func CheckHistoryAge(age string) error {
+	if d, err := units.ParseDuration(age, 0); err == nil && d < time.Hour {
+		return fmt.Errorf("%s is less than 1h; m means minutes, so write months in days, such as 180d for six", age)
+	}
+	return checkLimit(envHistoryAge, age)
+}
 
 func checkLimit(name, value string) error {
 	if value != strings.TrimSpace(value) || value == "" {
