@@ -2,6 +2,7 @@ package aepserver_test
 
 import (
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +74,43 @@ func TestAResumeWithFromWarnsOfNewSessions(t *testing.T) {
 		got := openingOf(aeptest.NewRig(t, 1<<20), "/stream?"+query)
 		if !strings.Contains(got, " 200 ") || strings.Contains(got, "\n: warning "+aepserver.FromWarning+"\n\n") != want {
 			t.Errorf("%s: got %q, want a warning: %v", query, got, want)
+		}
+	}
+}
+
+// Covers R4940.
+func TestTheParameterLastEventIdResumesLikeTheHeader(t *testing.T) {
+	r := aeptest.NewRig(t, 1<<20)
+	r.Publish("a0")
+	first := r.Ask("GET /stream?cursor=start&live=0").Text()
+	ids := regexp.MustCompile(`(?m)^id: (.+)$`).FindAllStringSubmatch(first, -1)
+	cursor := ids[len(ids)-1][1]
+	r.Publish("b0")
+	r.Publish("a1")
+	f := func(query, header, want string) {
+		t.Helper()
+		w := r.Ask("GET /stream?"+query, "Last-Event-ID: "+header)
+		r.Pass(time.Second)
+		var sessions string
+		for _, match := range regexp.MustCompile(`"session":"(\w)"`).FindAllStringSubmatch(w.Text(), -1) {
+			sessions += match[1]
+		}
+		if sessions != want {
+			t.Errorf("%s with the header %q: events of %q, want %q", query, header, sessions, want)
+		}
+	}
+	for _, start := range []string{"", "cursor=now&", "cursor=start&", "since=1h&", "cursor=&live=0&"} {
+		f(start+"lastEventId="+url.QueryEscape(cursor), "", "ba")
+	}
+	f("lastEventId=a%3A0%3A0", "", "ba")
+	f("lastEventId=a%3A0%3A0", "b:0:0", "a")                                              // a browser sends the header to an unchanged URL
+	f("lastEventId=a%3A0%3A1&live=0&from="+url.QueryEscape(`[{"session":"b"}]`), "", "b") // from wins
+	f("cursor=now&lastEventId=", "", "")
+
+	// Unlike the header, the parameter can hold a line break.
+	for _, query := range []string{"", "live=0&", "cursor=now&"} {
+		if got := openingOf(r, "/stream?notices=1&"+query+"lastEventId=a%0Aevent%3A%20b%3A0%3A5"); strings.Contains(got, "\nevent: b") {
+			t.Errorf("%s: %q", query, got)
 		}
 	}
 }

@@ -61,6 +61,27 @@ func TestOtherParametersPassWithoutAWord(t *testing.T) {
 	}
 }
 
+// Covers R34 and R4801.
+func TestAnEmptyFleetOrPersonIsRefused(t *testing.T) {
+	for target, name := range map[string]string{
+		"/usage?":                       "fleet",
+		"/sessions?":                    "fleet",
+		"/sessions?since=1h&":           "fleet",
+		"/sessions/events?session=a&":   "fleet",
+		"/sessions?watch=1&":            "person",
+		"/sessions?watch=1&person=bob&": "person",
+	} {
+		for _, empty := range []string{name + "=", name} {
+			aeptest.WantInOrder(t, openingOf(aeptest.NewRig(t, 1<<20), target+empty), " 400 ", "Access-Control-Allow-Origin: *", name+" is empty")
+		}
+		for _, other := range []string{"", name + "=default"} {
+			if got := openingOf(aeptest.NewRig(t, 1<<20), target+other); strings.Contains(got, " 400 ") {
+				t.Errorf("%s: %q", target+other, got)
+			}
+		}
+	}
+}
+
 // Covers R4801.
 func TestASocketTakesNoRestrictionInItsQuery(t *testing.T) {
 	for query, want := range map[string]string{"filter=a": " 400 ", "capture=none": " 400 ", "session=a": " 400 ", "_=1&access_token=t": " 101 "} {

@@ -72,7 +72,8 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 	}
 	cursor := get("cursor")
 	since := get("since")
-	lastID := string(h.Header("Last-Event-ID"))
+	// event-source-polyfill resumes with a parameter instead of the header (R4940).
+	lastID := cmp.Or(string(h.Header("Last-Event-ID")), get("lastEventId"))
 	req.cursor = cursor+since != "" || (get("from") == "" && history.ParseCursor(lastID).Kind != 0)
 	if req.cursor {
 		if get("from") != "" {
@@ -84,7 +85,7 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 	req.userAgent = maphash.Bytes(readerSeed, h.Header("User-Agent"))
 	if entries == 0 && !all {
 		// Last-Event-ID applies only in this case (R276 to R278).
-		if name, epoch, seq, ok := sse.ParseLastEventID(h.Header("Last-Event-ID")); ok {
+		if name, epoch, seq, ok := sse.ParseLastEventID([]byte(lastID)); ok {
 			positions = []aep.Position{{Session: name, Epoch: epoch, Seq: seq}}
 		}
 	}
