@@ -77,8 +77,9 @@ func withLaterRefusals(err error, cfg config.Config, unit *service.Settings) err
 	return settings.Join(err, later)
 }
 
-// checkStart returns what else would stop a relay with a valid configuration, and
-// changes nothing (R1511). unit is nil unless that relay is the service.
+// checkStart returns what else would stop a relay with a valid configuration, or cut
+// it off from other hosts, and changes nothing (R1511). unit is nil unless that relay
+// is the service.
 func checkStart(cfg config.Config, unit *service.Settings) (warnings []string, err error) {
 	warnings = slices.Concat(cfg.Warnings, cfg.AccessDoubts(), cfg.CertificateDoubts())
 	if areBuffersTight(cfg) {
@@ -90,7 +91,7 @@ func checkStart(cfg config.Config, unit *service.Settings) (warnings []string, e
 	} else {
 		more, err = checkAsService(cfg, unit)
 	}
-	return append(warnings, more...), settings.Join(relay.CheckFiles(cfg), err)
+	return append(warnings, more...), settings.Join(cfg.CheckReach(), relay.CheckFiles(cfg), err)
 }
 
 const buffersTightWarning = "the replay buffers and the live window alone would fill the memory limit, " +

@@ -33,10 +33,23 @@ func TestCheckNamesEveryRefusal(t *testing.T) {
 	}
 }
 
-// Covers R4772.
-func TestCheckSaysThatAShortTokenKeepsLoopback(t *testing.T) {
+// Covers R1511 and R4772.
+func TestCheckFailsIfAShortTokenKeepsLoopback(t *testing.T) {
 	args := []string{"serve", "--check", "--data", t.TempDir()}
-	wantStderr(t, `^sluice serve: warning: AEP_TOKEN is shorter .* only on loopback.*\n$`, []string{"AEP_TOKEN=secret"}, args...)
+	refusal := regexp.MustCompile(`^sluice: AEP_TOKEN: is shorter .* only on loopback.*AEP_HOST=localhost\n$`)
+	if o := run(t, []string{"AEP_TOKEN=secret"}, args...); o.Code != cmdline.ExitUsage || !refusal.MatchString(o.Stderr) {
+		t.Errorf("exit %d, stderr:\n%s", o.Code, o.Stderr)
+	}
 	wantStderr(t, `^$`, []string{"AEP_TOKEN=secret", "AEP_HOST=127.0.0.1"}, args...)
 	wantStderr(t, `^$`, []string{"AEP_TOKEN=" + cmdtest.Secret}, args...)
+}
+
+// Covers R4772.
+func TestAShortTokenStartsOnLoopbackWithAWarning(t *testing.T) {
+	for token, warns := range map[string]bool{"secret": true, cmdtest.Secret: false} {
+		o := run(t, []string{"AEP_TOKEN=" + token}, "serve", "--data", t.TempDir())
+		if o.served == nil || o.served.Loopback() != warns || strings.Contains(o.Stderr, "only on loopback") != warns {
+			t.Errorf("token %s: exit %d, stderr:\n%s", token, o.Code, o.Stderr)
+		}
+	}
 }

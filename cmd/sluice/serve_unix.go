@@ -135,6 +135,9 @@ func warn(log *slog.Logger, cfg config.Config) {
 		log.Warn(name+" is ignored: Kubernetes set it to the address of a Service with a matching name; "+
 			"set it yourself, or set enableServiceLinks: false in the pod", "port", cfg.Port)
 	}
+	if cfg.KeptOnLoopback() {
+		log.Warn(settings.EnvToken + " " + config.ErrKeptOnLoopback.Error())
+	}
 	if areBuffersTight(cfg) {
 		log.Warn(buffersTightWarning, "buffer_bytes", cfg.BufferBytes, "memory_limit_bytes", cfg.MemoryLimitBytes)
 	}

@@ -26,7 +26,7 @@ var reloadedFiles = map[string]string{"tokens": "the token file", "grants": "the
 func (d *doctor) checkSettings() finding {
 	switch warnings, err := d.Settings(); {
 	case err != nil:
-		return fail(render.Escape(strings.Join(append([]string{err.Error()}, warnings...), "; ")), "correct that before a restart, which would fail")
+		return fail(render.Escape(strings.Join(append([]string{err.Error()}, warnings...), "; ")), "correct that before a restart")
 	case len(warnings) > 0:
 		return warn(render.Escape(strings.Join(warnings, "; ")), `correct that, and run "sluice serve --service --check"`)
 	}

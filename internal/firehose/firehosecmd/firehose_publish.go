@@ -27,7 +27,7 @@ const flagFirehoseHex = "hex"
 const firehosePublishHelp = `Publishes the frames of a file, or of standard input, in order, and prints
 the sequence number that the relay assigns to each:
 
-   FIREHOSE_PUBLISH_TOKEN=secret sluice firehose publish frames.cbor
+   FIREHOSE_PUBLISH_TOKEN=$(cat token) sluice firehose publish frames.cbor
    sluice firehose publish --token-file token --hex frames.txt
    sluice firehose tail --url wss://relay.example --raw | sluice firehose publish -
 

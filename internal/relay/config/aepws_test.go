@@ -88,6 +88,6 @@ func TestAEPWSExposed(t *testing.T) {
 	f(false, "AEP_TOKEN=t")
 	f(true, "AEP_HOST=0.0.0.0")
 	f(false, "AEP_HOST=relay.lan", "AEP_TOKEN_FILE=/run/tokens")
-	f(false, "AEP_HOST=0.0.0.0", "AEPWS_TOKEN=w")
+	f(false, "AEP_HOST=0.0.0.0", "AEPWS_TOKEN=0123456789abcdef")
 	f(false, "AEP_HOST=0.0.0.0", "AEPWS_ALLOW_OPEN=1")
 }

@@ -39,7 +39,7 @@ func TestPublicRelayWithoutATokenNeedsConsent(t *testing.T) {
 	const refused = "AEP_TOKEN: is empty or unset.*AEP_ALLOW_OPEN=1"
 	for _, public := range []string{"AEP_HOST=0.0.0.0 AEP_TOKEN= ", "AEP_HOST=:: ", "AEP_HOST=relay.lan ", withFiles + "SLUICE_TLS_HOST=192.0.2.1 "} {
 		wantRefused(t, public, refused)
-		wantRefused(t, public+"AEPWS_ALLOW_OPEN=1 SYNC_ADMIN_TOKEN=a", refused)
+		wantRefused(t, public+"AEPWS_ALLOW_OPEN=1 SYNC_ADMIN_TOKEN=0123456789abcdef", refused)
 		for _, remedy := range []string{open, longToken, "AEP_TOKEN_FILE=/t", "SLUICE_ACCESS=/a", "SLUICE_SURFACES=sync", "SLUICE_SURFACES=firehose"} {
 			wantRefused(t, public+remedy, "")
 		}
@@ -57,7 +57,7 @@ func TestNamedAEPWSNeedsATokenInPublic(t *testing.T) {
 	wantRefused(t, named, refused)
 	wantRefused(t, named+open, refused)
 	wantRefused(t, "AEP_HOST=0.0.0.0 SLUICE_SURFACES=aep,aepws", "AEP_TOKEN: .*\n"+refused)
-	for _, remedy := range []string{longToken, "SLUICE_ACCESS=/a", "AEPWS_TOKEN=w", "AEPWS_ALLOW_OPEN=1"} {
+	for _, remedy := range []string{longToken, "SLUICE_ACCESS=/a", "AEPWS_TOKEN=0123456789abcdef", "AEPWS_ALLOW_OPEN=1"} {
 		wantRefused(t, named+remedy, "")
 	}
 	wantRefused(t, "SLUICE_SURFACES=aepws", "")
@@ -75,22 +75,27 @@ func TestPrintedSettingsNameOnlyChosenSurfaces(t *testing.T) {
 // Covers R4772.
 func TestShortTokenStaysOnThisMachine(t *testing.T) {
 	const short, refused = "AEP_TOKEN=hidden-89abcdef ", "AEP_TOKEN: is shorter than 16 characters.*openssl rand.*"
-	f := func(pairs, addrs string, warnings int, sockets ...net.Listener) {
+	const plain, tls = "AEP_TOKEN: .*only on loopback.* AEP_HOST=localhost", "AEP_TOKEN: .*only on loopback.* SLUICE_TLS_HOST=localhost"
+	f := func(pairs, addrs, reach string, sockets ...net.Listener) {
 		t.Helper()
 		c, err := FromEnv(env(strings.Fields(pairs)...), sockets...)
-		if got := strings.Join(c.AllAddrs(), " "); err != nil || got != addrs || len(c.Warnings) != warnings {
-			t.Errorf("%s: %s, %v, warnings %q; want %s", pairs, got, err, c.Warnings, addrs)
+		if got := strings.Join(c.AllAddrs(), " "); err != nil || got != addrs {
+			t.Errorf("%s: %s, %v; want %s", pairs, got, err, addrs)
 		}
+		wantReasons(t, pairs, c.CheckReach(), reach)
 	}
-	f(longToken, ":8787", 0)
-	f(short, "localhost:8787", 1)
-	f("AEP_TOKEN=ääääääää", "localhost:8787", 1)
-	f(short+"SLUICE_ACCESS=/a", "localhost:8787", 1)
-	f(short+withFiles, "localhost:8787 localhost:8443", 1)
-	f(short+withFiles+"AEP_HOST=unix:/s", "unix:/s localhost:8443", 1)
-	f(short+"AEP_HOST=127.0.0.1", "127.0.0.1:8787", 0)
-	f(short+"AEP_HOST=unix:/s", "unix:/s", 0)
-	f(short, "127.0.0.1:1", 0, socketAt("127.0.0.1:1"))
+	f("", "localhost:8787", "")
+	f(longToken, ":8787", "")
+	f(short, "localhost:8787", plain)
+	f("AEP_TOKEN=ääääääää", "localhost:8787", plain)
+	f(short+"SLUICE_ACCESS=/a", "localhost:8787", plain)
+	f(short+withFiles, "localhost:8787 localhost:8443", tls)
+	f(short+withFiles+"AEP_HOST=unix:/s", "unix:/s localhost:8443", tls)
+	f(short+withFiles+"SLUICE_TLS_HOST=localhost", "localhost:8787 localhost:8443", "")
+	f(short+"AEP_HOST=localhost", "localhost:8787", "")
+	f(short+"AEP_HOST=127.0.0.1", "127.0.0.1:8787", "")
+	f(short+"AEP_HOST=unix:/s", "unix:/s", "")
+	f(short, "127.0.0.1:1", "", socketAt("127.0.0.1:1"))
 
 	wantRefused(t, short+"AEP_HOST=0.0.0.0", refused)
 	wantRefused(t, short+"AEP_HOST=0.0.0.0 "+open, refused)
@@ -98,6 +103,24 @@ func TestShortTokenStaysOnThisMachine(t *testing.T) {
 	wantRefused(t, withDomain+short, refused)
 	wantRefused(t, short+"AEP_HOST=127.0.0.1", refused, socketAt("[::]:1"))
 	wantRefused(t, short+withFiles, refused, NamedTLS{socketAt("[::]:1")})
+}
+
+// Covers R4772.
+func TestPublicRelayRefusesAShortTokenOfAnySurface(t *testing.T) {
+	for _, name := range []string{"AEPWS_TOKEN", "SYNC_ADMIN_TOKEN", "FIREHOSE_PUBLISH_TOKEN", "FIREHOSE_ADMIN_TOKEN"} {
+		short := " " + name + "=hidden-89abcdef"
+		refused := name + ": is shorter than 16 characters.*openssl rand.*"
+		for _, public := range []string{longToken, "SLUICE_ACCESS=/a", "AEP_HOST=0.0.0.0 " + open, withDomain + longToken} {
+			wantRefused(t, public+short, refused)
+			wantRefused(t, public+short+"0", "")
+		}
+		wantRefused(t, longToken+" AEP_HOST=127.0.0.1"+short, refused, socketAt("[::]:1"))
+		for _, local := range []string{"", longToken + " AEP_HOST=127.0.0.1", longToken + " AEP_HOST=unix:/s"} {
+			wantRefused(t, local+short, "")
+		}
+	}
+	wantRefused(t, "AEP_HOST=0.0.0.0 SYNC_ADMIN_TOKEN=hidden AEPWS_TOKEN=hidden", "AEP_TOKEN: .*\nAEPWS_TOKEN: .*\nSYNC_ADMIN_TOKEN: .*")
+	wantRefused(t, longToken+" SLUICE_CLUSTER=nats://n SLUICE_CLUSTER_TOKEN=hidden", "") // NATS has chosen it
 }
 
 // Covers R4770 and R4772.

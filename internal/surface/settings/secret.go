@@ -26,6 +26,9 @@ func NewSecret(text string) Secret {
 // IsSet reports whether there is a text.
 func (s Secret) IsSet() bool { return s.text != nil }
 
+// IsShort reports whether there is a text, and it is too short for a public relay's token.
+func (s Secret) IsShort() bool { return s.IsSet() && auth.IsShort(*s.text) }
+
 // Reveal returns the text, "" when unset. The caller must not log it.
 func (s Secret) Reveal() string {
 	if s.text == nil {
@@ -62,10 +65,12 @@ func Credential(p *Secret) Value {
 }
 
 // Token binds a secret that protects some of the relay's routes. A relay that
-// has one cannot be operated without a token (R681).
+// has one cannot be operated without a token (R681), and a public relay
+// refuses a short one (R4772).
 func Token(p *Secret) Value {
 	v := Credential(p)
 	v.doubt, v.refuse = nil, auth.CheckLiteral
 	v.role, v.isSet = routeToken, func() bool { return p.IsSet() }
+	v.token = p
 	return v
 }

@@ -143,6 +143,16 @@ func (s *Set) AddressLimit() string { return s.first(addressLimit) }
 // HasToken reports whether any [Token] is set.
 func (s *Set) HasToken() bool { return s.first(routeToken) != "" }
 
+// ShortTokens returns the name of each [Token] that is too short for a public relay.
+func (s *Set) ShortTokens() (names []string) {
+	for _, d := range s.list {
+		if token := d.value.token; token != nil && token.IsShort() {
+			names = append(names, d.Env)
+		}
+	}
+	return names
+}
+
 func (s *Set) first(r role) string {
 	for _, d := range s.list {
 		if d.value.role == r && d.value.isSet() {

@@ -44,7 +44,7 @@ be running or stopped:
    sluice sync status --owners 10
    sluice sync check
    sluice sync backup /backups/sync-2026-11-30.db
-   SYNC_ADMIN_TOKEN=secret sluice sync compact
+   SYNC_ADMIN_TOKEN=$(cat admin.token) sluice sync compact
 
 status, check and backup only read: they change nothing, and a relay's pushes do
 not wait for them. Run them as the relay's user or as root, and with --service for

@@ -48,8 +48,9 @@ func TestEdgePage(t *testing.T) {
 	if !isolated(t, "kubectl", "kube-apiserver", "kube-controller-manager", "etcd", "jq", "openssl") {
 		return
 	}
+	const natsPassword = "password-of-the-test"
 	h := newHost(t)
-	nats := natstest.Start(t, 1, `authorization { user: sluice, password: "change-relay-password" }`).Servers[0]
+	nats := natstest.Start(t, 1, `authorization { user: sluice, password: "`+natsPassword+`" }`).Servers[0]
 	h.names["nats.nats"] = hostAddress
 	fixture.NoError(t, forward(t, hostAddress+":4222", func() string { return nats.Addr }))
 	r := newReader(t, h)
@@ -92,6 +93,7 @@ func TestEdgePage(t *testing.T) {
 	}
 	r.Await("gap: restored", r.Background...)
 
+	r.Save("nats.password", natsPassword+"\n")
 	r.section("Run several nodes")
 	r.wantOutput(showProbe, `"httpGet":{"path":"/readyz","port":"admin"`)
 	r.checkOldHistoryIsDeleted(h)
