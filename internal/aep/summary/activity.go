@@ -40,7 +40,7 @@ type work struct {
 	runs      []boundary // the open ones
 	closings  []boundary // the latest answers and ends of runs
 	tools     []boundary // the calls that have not ended
-	reruns    []boundary // see reruns.go
+	reruns    []boundary // see reruns.go and restart.go
 	lastRun   uint64     // of the latest event, while several runs are open
 	runEnded  stream.Sequence
 	paused    stream.Sequence // of the last pause
@@ -110,6 +110,7 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 	if typ == "session.started" {
 		a.noteStart(ev)
 	}
+	a.noteEpoch(ev)
 	isLatest := a.latest.Less(m.at)
 	if isLatest {
 		a.latest = m.at
@@ -225,9 +226,12 @@ func (w *work) noteRun(ev *aep.Event) {
 	}
 }
 
-// run returns the name of the open run with the latest event, or "".
+// run returns the name of the live run with the latest event, or "".
 func (w *work) run() (name string) {
 	for _, m := range w.runs {
+		if !w.isLiveRun(m) {
+			continue
+		}
 		name = m.name
 		if m.key == w.lastRun {
 			break
@@ -338,10 +342,19 @@ func (a *activity) state() string {
 		return "ended"
 	case len(a.questions()) > 0:
 		return "waiting"
-	case a.work != nil && len(a.work.runs) == 0 && a.endedAt.Less(a.work.runEnded) && !a.worksOn():
+	case a.isIdle():
 		return "idle"
 	}
 	return "active"
+}
+
+// isIdle reports whether a run has ended, or was left behind by a restart, and none is live.
+func (a *activity) isIdle() bool {
+	w := a.work
+	if w == nil || w.hasLiveRun() {
+		return false
+	}
+	return len(w.runs) > 0 || (a.endedAt.Less(w.runEnded) && !a.worksOn())
 }
 
 // bytes returns the memory that a refers to.

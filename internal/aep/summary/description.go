@@ -50,12 +50,11 @@ func (st *sessionState) content() content {
 	}
 	c.conflicts, c.renamed = noted(listed, conflict), noted(listed, renamed)
 	if w := st.work; w != nil {
-		c.run, c.paused = w.run(), w.unpaused.Less(w.paused) && st.endedAt.Less(w.paused)
-		if len(w.runs) > 0 {
+		c.run = w.run()
+		c.tool = w.tool()
+		c.paused = st.isPaused()
+		if w.hasLiveRun() {
 			c.lastRun = lastRun{}
-		}
-		if n := len(w.tools); n > 0 {
-			c.tool = w.tools[n-1].tool()
 		}
 	}
 	if st.ledger != nil {

@@ -30,7 +30,7 @@
 //
 // activity.go and toolcalls.go derive the state, facts.go the names, and usage.go the tokens
 // and cost. heard.go, stale.go and reruns.go say whether the session's source is alive, and
-// still waits for answers.
+// still waits for answers. restart.go leaves out the work of a program that has restarted.
 //
 // # Late and repeated events
 //

@@ -12,10 +12,11 @@ import (
 // A program that is killed cannot withdraw its open question. When it runs again, it starts the
 // session in a higher epoch. That supersedes the question, unless the new run asks it again
 // (R3320). work.reruns has the positions that decide this: each source's latest start, and each
-// question's latest repeat.
+// question's latest repeat. restart.go keeps its positions in the same list.
 
 const (
-	maxReruns = 32
+	// maxReruns has room for 32 starts and repeats, beside the entry of restartKey.
+	maxReruns = 33
 	// rerunName tells these boundaries from the closings, among which they are stored.
 	rerunName = "rerun"
 )
@@ -23,7 +24,7 @@ const (
 // startKey and repeatKey are stored. They differ from the keys of questions and runs.
 func startKey(source string) uint64 { return xxhash.Sum64String(source) + 1 }
 
-func repeatKey(question uint64) uint64 { return question + 2 }
+func repeatKey(questionOrRun uint64) uint64 { return questionOrRun + 2 }
 
 // noteStart records a session.started that may mean that the program has restarted, and no longer
 // waits for answers to its earlier questions. Call it before a.latest is updated. Most starts are a
@@ -41,9 +42,12 @@ func (w *work) noteRerun(key uint64, ev *aep.Event) {
 	w.put(&w.reruns, boundary{at: PositionOf(ev), key: key, name: rerunName}, maxReruns)
 }
 
-// dropUnusedReruns removes the recorded starts and repeats that concern no open question.
+// dropUnusedReruns removes the recorded starts and repeats that concern no open question or run.
 func (w *work) dropUnusedReruns() {
-	used := map[uint64]bool{}
+	used := map[uint64]bool{restartKey: true}
+	for _, run := range w.runs {
+		used[repeatKey(run.key)] = true
+	}
 	for _, q := range w.questions {
 		if q.event != nil {
 			used[startKey(q.event.Source())] = true

@@ -34,17 +34,34 @@ func (w *work) startTool(ev *aep.Event, m boundary) {
 // tool's name, so there is no need to match call ids. If only one call is open, the name is
 // compared only for a tool.denied. w may be nil.
 func (w *work) endTool(ev *aep.Event, end boundary) {
-	if w == nil || len(w.tools) == 0 || !w.tools[0].at.Less(end.at) {
+	if w == nil {
 		return
 	}
-	if len(w.tools) == 1 && ev.Type() != "tool.denied" { // only a denial may come without a request
-		w.drop(&w.tools, 0)
+	// A call that a restart has left behind must not take the end of a new one.
+	isOpen := func(m boundary) bool { return m.at.Epoch >= end.at.Epoch || w.isLiveCall(m) }
+	first := slices.IndexFunc(w.tools, isOpen)
+	if first < 0 || !w.tools[first].at.Less(end.at) {
+		return
+	}
+	isAlone := !slices.ContainsFunc(w.tools[first+1:], isOpen)
+	if isAlone && ev.Type() != "tool.denied" { // only a denial may come without a request
+		w.drop(&w.tools, first)
 		return
 	}
 	name := toolOf(ev)
-	if i := slices.IndexFunc(w.tools, func(m boundary) bool { return m.at.Less(end.at) && m.tool() == name }); i >= 0 {
+	if i := slices.IndexFunc(w.tools, func(m boundary) bool { return m.at.Less(end.at) && isOpen(m) && m.tool() == name }); i >= 0 {
 		w.drop(&w.tools, i)
 	}
+}
+
+// tool returns the tool of the latest live call, or "".
+func (w *work) tool() string {
+	for _, m := range slices.Backward(w.tools) {
+		if w.isLiveCall(m) {
+			return m.tool()
+		}
+	}
+	return ""
 }
 
 // tool returns the name of an open call's tool.

@@ -30,7 +30,7 @@ function wasDenied({ event, ending }) {
 const wasIgnored = ({ ending = {} }) => !ending["attention.answered"] && (!!ending["attention.timeout"] || !ending["attention.resolved"]);
 
 /** @param {Entry} call @returns {Outcome} */
-export function outcomeOf({ end, asked = [], isOver, isHeld }) {
+export function outcomeOf({ end, asked = [], isOver, isLeft, isHeld }) {
 	const last = asked.at(-1);
 	const hasFailed = end?.type.endsWith(".failed") || end?.data?.status === "error" || exitCodeOf(end) !== 0;
 	if (end?.type === "tool.denied") return "denied";
@@ -39,7 +39,7 @@ export function outcomeOf({ end, asked = [], isOver, isHeld }) {
 	if (end) return "failed";
 	if (asked.some(({ tone }) => tone === "open")) return "waiting";
 	if (last && wasIgnored(last)) return "unanswered";
-	if (isOver) return "none";
+	if (isOver || isLeft) return "none";
 	return isHeld ? "paused" : "running";
 }
 

@@ -36,6 +36,7 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
  * @property {Entry[]} [asked] a call's questions
  * @property {AgentEvent} [end] a call's or a subagent's
  * @property {boolean} [isOver] its run has ended
+ * @property {boolean} [isLeft] its agent has restarted, and has not gone on with its run
  * @property {boolean} [isHeld] a pause keeps it from running
  * @property {Outcome} [outcome]
  */
@@ -50,7 +51,9 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
  * @property {Map<string, Draft>} drafts
  * @property {Entry} [reply] the latest
  * @property {boolean} showsDebug
- * @property {boolean} [isPaused]
+ * @property {AgentEvent} [pause] the one in force
+ * @property {number} restart the epoch of the latest `session.started`
+ * @property {Map<string | undefined, number>} runEpochs the epoch of each run's latest event
  * @property {AgentEvent} [previous] the latest event
  * @property {Set<Entry>} changed by the events that are being added
  */
@@ -58,6 +61,8 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
 const names = new Map([["control.rejected", "Command refused"], ["error.raised", "Error"]]);
 // Bookkeeping that tells a reader nothing, and notices of what the page shows anyway.
 const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.(usage\b|session\.titled$))/;
+// Events that do not show that their run goes on. A restarted agent may refuse a command for its old run.
+const passive = /^(control\.|x\.sluice\.(usage\.reported|session\.titled)$)/;
 // A chat's chunks are for its own page. Some have a title or a text, which says nothing without the others.
 const chunkPrefix = "x.chat.message.";
 const notices = ["permission_prompt", "idle_prompt"];
@@ -213,21 +218,21 @@ function halfNamed({ subagents }, { kind, event }) {
 
 /** Adds the start or the end of a call or a subagent. @param {Folding} folding @param {Entry} entry @param {string} key */
 function addStep(folding, entry, key) {
-	const { entries, started, calls, subagents, unended, changed, isPaused } = folding;
+	const { entries, started, calls, subagents, unended, changed, pause } = folding;
 	const { event } = entry;
 	const callID = entry.kind === "tool" ? text(record(event.data?.tool).call_id) : "";
 	if (/\.(requested|started)$/.test(event.type)) {
 		entries.push(entry);
 		started.set(key, entry);
 		if (callID) unended.set(callID, entry);
-		if (entry.kind === "tool") calls.set(event.id, Object.assign(entry, { asked: [], isHeld: isPaused }));
+		if (entry.kind === "tool") calls.set(event.id, Object.assign(entry, { asked: [], isHeld: !!pause }));
 		else subagents.set(event.id, entry);
 		return;
 	}
 	const cause = childKey(event) ? undefined : (entry.kind === "tool" ? calls : subagents).get(event.cause);
 	// A tool in a chat's page gives its result in the next run, whose worker does not know the request's ID (R4623).
 	const earlier = unended.get(callID);
-	const isContinued = earlier?.isOver && !earlier.end && earlier.what === entry.what;
+	const isContinued = (earlier?.isOver || earlier?.isLeft) && !earlier.end && earlier.what === entry.what;
 	const first = (cause && !cause.end ? cause : started.get(key)) ?? halfNamed(folding, entry) ?? (isContinued ? earlier : entry);
 	if (first === earlier) unended.delete(callID);
 	if (first === entry) entries.push(entry);
@@ -262,13 +267,9 @@ function addNote(folding, entry, previous) {
 		const call = calls.get(event.cause) ?? calls.get(previous?.id);
 		if (call) call.isHeld = true;
 		touch(folding, call);
-		folding.isPaused = true;
+		folding.pause = event;
 	} else if (phase === "resumed" || event.type === "session.ended") {
-		for (const call of calls.values()) {
-			if (call.isHeld) touch(folding, call);
-			call.isHeld = false;
-		}
-		folding.isPaused = false;
+		endPause(folding);
 	}
 	const subagent = event.type === "run.started" && subagents.get(event.cause);
 	if (subagent) touch(folding, Object.assign(subagent, { ownRun: event.run, isOver: false }));
@@ -279,6 +280,52 @@ function addNote(folding, entry, previous) {
 		abandon(unfinished, event);
 		interruptDrafts(folding.drafts, event);
 	}
+}
+
+/** @param {Folding} folding */
+function endPause(folding) {
+	for (const call of folding.calls.values()) {
+		if (call.isHeld) touch(folding, call);
+		call.isHeld = false;
+	}
+	folding.pause = undefined;
+}
+
+/** Returns the run whose events show that a call or a subagent is still at work. @param {Entry} entry */
+const runOf = ({ ownRun, event }) => ownRun ?? event.run;
+
+/** Leaves out the pause, calls and subagents of the epochs before a `session.started` (R4960). @param {Folding} folding @param {number} epoch */
+function restart(folding, epoch) {
+	const { calls, subagents, runEpochs, pause } = folding;
+	folding.restart = epoch;
+	if (pause && (pause.epoch ?? 0) < epoch) endPause(folding);
+	for (const entry of [...calls.values(), ...subagents.values()]) {
+		const heardIn = runEpochs.get(runOf(entry)) ?? entry.event.epoch ?? 0;
+		if (entry.end || entry.isOver || entry.isLeft || heardIn >= epoch) continue;
+		entry.isLeft = true;
+		touch(folding, entry);
+	}
+}
+
+/** Brings back the calls and subagents of a run that goes on in a later epoch, as after a hand-over. @param {Folding} folding @param {AgentEvent} event */
+function takeOver(folding, event) {
+	for (const entry of [...folding.started.values(), ...folding.subagents.values()]) {
+		if (!entry.isLeft || runOf(entry) !== event.run) continue;
+		const isNewRun = event.type === "run.started" && event.cause !== entry.event.id;
+		entry.isOver ||= isNewRun; // which only has the old one's name
+		entry.isLeft = false;
+		touch(folding, entry);
+	}
+}
+
+/** Applies what an event says about the work of earlier epochs. @param {Folding} folding @param {AgentEvent} event */
+function noteEpoch(folding, event) {
+	const { type, run, epoch = 0 } = event;
+	if (run && !passive.test(type) && folding.runEpochs.get(run) !== epoch) {
+		folding.runEpochs.set(run, epoch);
+		takeOver(folding, event);
+	}
+	if (type === "session.started" && epoch > folding.restart) restart(folding, epoch);
 }
 
 /** Ends what the end of a run or session leaves open. Subagents can outlive the run that started them. @param {Entry[]} unfinished @param {AgentEvent} end */
@@ -330,12 +377,18 @@ function addEvent(folding, event) {
 }
 
 /** @param {boolean} showsDebug @returns {Folding} */
-export const newFolding = (showsDebug) => ({ showsDebug, entries: [], started: new Map(), calls: new Map(), subagents: new Map(), unended: new Map(), drafts: new Map(), changed: new Set() });
+export const newFolding = (showsDebug) => ({
+	showsDebug, entries: [], started: new Map(), calls: new Map(), subagents: new Map(), unended: new Map(), drafts: new Map(),
+	restart: 0, runEpochs: new Map(), changed: new Set(),
+});
 
 /** Adds the next events, and returns the entries that they may have changed. @param {Folding} folding @param {AgentEvent[]} events oldest first */
 export function foldOn(folding, events) {
 	folding.changed = new Set();
-	for (const event of events) addEvent(folding, event);
+	for (const event of events) {
+		addEvent(folding, event);
+		noteEpoch(folding, event);
+	}
 	for (const entry of folding.changed) if (entry.kind === "tool" || entry.kind === "subagent") conclude(entry);
 	return folding.changed;
 }

@@ -216,6 +216,7 @@ func TestBoard(t *testing.T) {
 	run("questionsNameTheirPeople", access, plain) // R4361
 	run("debugEventsAreHidden", access)            // R4363
 	run("stopSparesTheNextRun", access)            // R4366
+	run("aRestartEndsTheOldWork", access)          // R4960
 
 	run("typedTextStays", access)
 	run("undeliveredInstructionsReturn", access) // R2160

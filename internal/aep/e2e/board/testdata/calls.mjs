@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
 import { until } from "./setup.mjs";
-import { awaitText, card, checkAccessible, openBoard } from "./tab.mjs";
+import { awaitText, button, card, checkAccessible, openBoard } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
 /** @typedef {ReturnType<Awaited<ReturnType<typeof connect>>["start"]>} Session */
@@ -107,6 +107,60 @@ export async function outputLosesOnlyItsColours() {
 	await page.getByRole("link", { name: "All sessions" }).click();
 	await awaitText(page.locator("#runs"), "Fatal: no disk");
 	assert.equal(await card(page, question).locator(".command").textContent(), spelled);
+}
+
+export async function aRestartEndsTheOldWork() {
+	const agent = await connect();
+	const killed = agent.start("s1", { epoch: 1 });
+	killed.emit("delegation.subagent.started", { agent_type: "Explore" });
+	killed.emit("tool.requested", { tool: { name: "Bash", call_id: "c1" } });
+	killed.emit("progress.status", { phase: "paused" }, { subject: "paused" });
+	await agent.flush();
+	const page = await openBoard("token=secret-blue&session=s1");
+	/** Waits for the outcomes of all subagents and calls. @param {string} want */
+	const awaitOutcomes = (want) => until(async () => {
+		const outcomes = await page.locator("#entries [data-outcome]").evaluateAll((items) => items.map((item) => item.dataset.outcome));
+		return outcomes.join(" ") === want;
+	});
+	/** @param {string} run */
+	async function wantStop(run) {
+		await button(page, "Stop").click();
+		assert.equal((await agent.nextCommand()).run, run);
+	}
+	let seq = 0;
+	/** @param {number} epoch @param {string} type @param {string} [run] @param {object} [data] */
+	const emit = (epoch, type, run, data) => killed.emit(type, data, { epoch, run, seq: seq++ });
+	await awaitOutcomes("running paused");
+	await button(page, "Resume").waitFor();
+
+	emit(2, "session.started");
+	await awaitOutcomes("none none");
+	await button(page, "Pause").waitFor();
+	await page.locator("#stop").waitFor({ state: "hidden" });
+
+	// A hand-over brings back the run, but not the pause.
+	emit(2, "progress.status", "r1");
+	await awaitOutcomes("running running");
+	await wantStop("r1");
+
+	emit(3, "session.started");
+	emit(3, "control.rejected", "r1", { reason: "refused" });
+	emit(3, "run.started", "r2");
+	emit(3, "tool.requested", "r2", { tool: { name: "Bash", call_id: "c1" } });
+	await awaitOutcomes("none none running");
+	await page.reload();
+	await awaitOutcomes("none none running");
+	await wantStop("r2");
+
+	// A program may give each of its runs the same name.
+	emit(4, "session.started");
+	emit(4, "run.started", "r2");
+	emit(4, "tool.requested", "r2", { tool: { name: "Read", call_id: "c2" } });
+	await awaitOutcomes("none none none running");
+	emit(4, "run.failed", "r2", { error: { message: "no disk" } });
+	await awaitText(page.locator("#session-failure"), "No disk");
+	await page.getByRole("link", { name: "All sessions" }).click();
+	await awaitText(page.locator("#runs"), "No disk");
 }
 
 export async function aLongPageCostsNoMore() {
