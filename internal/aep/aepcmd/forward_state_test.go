@@ -228,12 +228,12 @@ func TestForwardKnowsThatALiveRunHasCaughtUp(t *testing.T) {
 	r.expect("blue0", "/live", "")
 	live := r.states()[0]
 	r.expect("blue0", "/ops", "")
+	r.fail("blue", "a") // it may arrive together with the stream's opening
 	cmd := exec.CommandContext(cmdtest.Context(t), cmdtest.Binary(t), "forward", "--url", r.relay.Addr, "--to", r.url+"/live")
 	cmd.Env = append([]string{cmdtest.AsProgram}, r.env...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	r.fail("blue", "a")
 	poll.Until(t, "a mark at the cursor", func() bool {
 		var s struct {
 			Cursor   string

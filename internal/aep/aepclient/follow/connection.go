@@ -1,7 +1,6 @@
 package follow
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -33,7 +32,6 @@ func (f *follower) read(ctx context.Context, r *request) error {
 	})
 	save := time.NewTicker(client.SaveEvery)
 	defer save.Stop()
-	var opening string  // the first cursor, which precedes any backlog
 	var heard time.Time // when the last batch was done
 	for {
 		var err error
@@ -45,12 +43,11 @@ func (f *follower) read(ctx context.Context, r *request) error {
 			for i := 0; i < len(b.items) && err == nil; i++ {
 				err = f.take(r, &b.items[i], b.text(&b.items[i]))
 			}
-			opening = cmp.Or(opening, r.reached)
 			heard = time.Now()
 		case <-save.C:
 			// A live stream does not say where its backlog ends, but it pauses there.
 			isPaused := r.live && len(p.batches) == 0 && time.Since(heard) >= client.SaveEvery
-			if isPaused && r.reached != opening && r.reached != f.caughtUp.Cursor {
+			if isPaused && r.hasMoved && f.cursor != f.caughtUp.Cursor {
 				f.markCaughtUp(heard)
 			}
 			err = f.saveSoon()
@@ -126,6 +123,7 @@ func (f *follower) moveTo(r *request, cursor string) {
 	}
 	r.reached = cursor
 	if !r.muted && cursor != f.cursor {
+		r.hasMoved = r.hasMoved || f.cursor != ""
 		f.cursor = cursor
 		f.dirty = true
 		f.progress = true

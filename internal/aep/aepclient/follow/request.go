@@ -35,8 +35,9 @@ type request struct {
 	until func(event) bool // if set, a muted request ends at the first match
 
 	// Owned by the follower.
-	covered *coverage // nil unless it repeats what positions have passed
-	reached string    // the last cursor received
+	covered  *coverage // nil unless it repeats what positions have passed
+	reached  string    // the last cursor received
+	hasMoved bool      // a cursor has passed the one at which it began
 
 	namesFleets bool // the relay has confirmed that (R2803)
 }
