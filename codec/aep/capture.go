@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -58,11 +59,12 @@ func ResultLevel(event Level, hasData bool, ceiling Ceiling) (to Level, rewrite 
 type fieldRule uint8
 
 const (
-	fieldKeep    fieldRule = iota
-	fieldDrop              // its level is redacted or full (R246)
-	fieldPrompt            // replaced by a generated sentence (R249)
-	fieldLabel             // replaced by the id of its element (R250)
-	fieldNumbers           // keeps numbers and booleans only (R251)
+	fieldKeep     fieldRule = iota
+	fieldDrop               // its level is redacted or full (R246)
+	fieldPrompt             // replaced by a generated sentence (R249)
+	fieldLabel              // replaced by the id of its element (R250)
+	fieldNumbers            // keeps numbers and booleans only (R251)
+	fieldUnlisted           // removed, but for the listed members below it (R247)
 )
 
 var fieldRules = map[string]fieldRule{
@@ -74,7 +76,7 @@ var fieldRules = map[string]fieldRule{
 	"numbers-and-booleans": fieldNumbers,
 }
 
-// fieldTable is the payload schema of one type: paths in ascending order, and
+// fieldTable has the listed members of one type: paths in ascending order, and
 // the rule and level of each.
 type fieldTable struct {
 	paths  []string
@@ -85,21 +87,26 @@ type fieldTable struct {
 //go:embed capture-fields.json
 var captureFieldsText []byte
 
-// captureFields has one table for each type with a payload schema (R245).
-var captureFields = mustCaptureFields(captureFieldsText)
+// captureFields has one table for each type with a payload schema or a row in
+// ownMetadata (R245).
+var captureFields = mustCaptureFields(captureFieldsText, ownMetadata)
 
-// mustCaptureFields compiles the embedded schemas and panics if they are
-// invalid. No input can cause that.
-func mustCaptureFields(text []byte) map[string]*fieldTable {
+// mustCaptureFields compiles the embedded schemas together with Sluice's own
+// members, and panics if they are invalid. No input can cause that.
+func mustCaptureFields(text []byte, own map[string]string) map[string]*fieldTable {
 	var file struct {
 		Types map[string]map[string]string `json:"types"`
 	}
 	if err := json.Unmarshal(text, &file); err != nil {
 		panic(fmt.Sprintf("aep: capture-fields.json: %v", err))
 	}
-	// The file lists only what the specification publishes.
-	if respond := file.Types["control.attention.respond"]; respond != nil {
-		respond[MemberDigests] = "redacted"
+	for typ, paths := range own {
+		fields := map[string]string{}
+		for path := range strings.FieldsSeq(paths) {
+			fields[path] = "metadata"
+		}
+		maps.Copy(fields, file.Types[typ]) // the schema decides
+		file.Types[typ] = fields
 	}
 	tables := make(map[string]*fieldTable, len(file.Types))
 	for typ, fields := range file.Types {
@@ -182,26 +189,22 @@ func lessPair(s, a, b string) bool {
 // plain reports whether a value at this path is kept as it is: its level
 // allows it and no path lies below.
 func (r fieldRange) plain() bool {
-	switch r.hi - r.lo {
-	case 0:
-		return true
-	case 1:
-		return len(r.table.paths[r.lo]) == r.length &&
-			r.table.rules[r.lo] == fieldKeep
-	}
 	if r.rule() != fieldKeep {
 		return false
+	}
+	if r.hi-r.lo == 1 {
+		return true
 	}
 	object, array := r.below()
 	return !object && !array
 }
 
-// rule returns the rule of the path itself; what is not listed is kept (R247).
+// rule returns the rule of the path itself.
 func (r fieldRange) rule() fieldRule {
 	if r.lo < r.hi && len(r.table.paths[r.lo]) == r.length {
 		return r.table.rules[r.lo]
 	}
-	return fieldKeep
+	return fieldUnlisted
 }
 
 // below reports whether the table has paths under this one through "." and

@@ -3,9 +3,9 @@ package aep
 import "slices"
 
 // FieldLevel returns the lowest capture level at which a payload member of an
-// event type may keep its content. It returns LevelFull and false if the type's
-// schema does not list the member. A path joins member names with "." and steps
-// into array elements with "[]". Prompts, labels and form values have
+// event type may keep its content. It returns LevelFull and false if neither the
+// type's schema nor Sluice (R4930) lists the member. A path joins member names with
+// "." and steps into array elements with "[]". Prompts, labels and form values have
 // LevelRedacted, although structural stand-ins are allowed below it. Any
 // goroutine.
 func FieldLevel(eventType, path string) (Level, bool) {

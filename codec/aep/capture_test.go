@@ -114,7 +114,7 @@ func TestFieldRange(t *testing.T) {
 					t.Errorf("%s: %s cut at %d: rule %v", typ, path, cut, r.rule())
 				}
 			}
-			if r := table.root().member(path + "x"); r.rule() != fieldKeep {
+			if r := table.root().member(path + "x"); r.rule() != fieldUnlisted {
 				t.Errorf("%s: %sx has a rule", typ, path)
 			}
 		}
@@ -129,7 +129,7 @@ func TestBrokenCaptureFieldsPanic(t *testing.T) {
 					t.Errorf("%s was taken", text)
 				}
 			}()
-			mustCaptureFields([]byte(text))
+			mustCaptureFields([]byte(text), nil)
 		}()
 	}
 }

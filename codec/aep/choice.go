@@ -6,8 +6,8 @@ import (
 )
 
 // Choice is the label of a choice in a form, split before its preview: the code or
-// mock-up that the tool's dialog shows with it. A relay takes any unknown member for
-// metadata, so a preview is the end of the label, after a blank line. Sluice's adapter
+// mock-up that the tool's dialog shows with it. Another relay may take an unknown member
+// for metadata, so a preview is the end of the label, after a blank line. Sluice's adapter
 // adds one of these to the choice (R3061):
 //
 //	"preview": {"start": 12, "end": 97}

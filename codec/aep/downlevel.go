@@ -155,7 +155,7 @@ func (d *downleveler) appendObject(dst, raw []byte, r fieldRange, index int) []b
 
 // keeps reports whether a member or element is kept. Its level must allow it,
 // and it must have the shape that the table expects, or the parts to remove
-// could not be found (R246, R248).
+// could not be found (R246 to R248).
 func (d *downleveler) keeps(r fieldRange, value []byte) bool {
 	switch r.rule() {
 	case fieldDrop, fieldLabel:
@@ -168,6 +168,9 @@ func (d *downleveler) keeps(r fieldRange, value []byte) bool {
 		return kindOf(value) == '{'
 	}
 	object, array := r.below()
+	if !object && !array {
+		return r.rule() == fieldKeep
+	}
 	return (!object || kindOf(value) == '{') && (!array || kindOf(value) == '[')
 }
 

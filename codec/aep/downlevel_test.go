@@ -47,7 +47,7 @@ func (v *downlevelVector) event(t testing.TB) *Event {
 		v.typ, v.members, v.data))
 }
 
-// Covers R245, R246, R247, R248, R249, R250, R251, R252 and R253.
+// Covers R245, R246, R247, R248, R249, R250, R251, R252, R253 and R4930.
 func TestDownlevelVectors(t *testing.T) {
 	vectors := readDownlevelVectors(t)
 	if len(vectors) < 44 {

@@ -12,13 +12,17 @@ func (e *Event) LevelUnder(ceiling Ceiling) (to Level, rewrite bool) {
 }
 
 // ContentLevel returns the ceiling that a reader needs for the event's content.
-// That is its `capture`, but LevelFull for the payload of a core type without
-// one, since nobody has said that it is free of secrets (R4800). Any goroutine.
+// That is its `capture`, but LevelFull for a payload without one whose type is AEP's or
+// Sluice's, since nobody has said that it is free of secrets (R4800). Any goroutine.
 func (e *Event) ContentLevel() Level {
-	if e.hasCapture || !e.hasData || strings.HasPrefix(e.Type(), "x.") {
+	if e.hasCapture || !e.hasData || isOtherVendors(e.Type()) {
 		return e.capture
 	}
 	return LevelFull
+}
+
+func isOtherVendors(eventType string) bool {
+	return strings.HasPrefix(eventType, "x.") && !strings.HasPrefix(eventType, "x.sluice.")
 }
 
 // AppendLowered is [Event.AppendDownlevel], except that an event without

@@ -47,7 +47,8 @@ func TestAnEventWithoutCaptureLosesOnlyItsContent(t *testing.T) {
 	}
 	f("run.started", `{"trigger":"user","prompt":"secret"}`, true)
 	f("run.started", `{"pr\u006fmpt":"secret"}`, true)
-	f("run.started", `{ "trigger" : "user", "other" : [ 1 ] }`, false)
+	f("run.started", `{ "trigger" : "user", "cost" : { "total" : 1 } }`, false)
+	f("run.started", `{"trigger":"user","amount":1}`, true)
 	f("run.failed", `{"error":{"type":"io","message":"secret"}}`, true)
 	f("run.failed", `{"error":"secret"}`, true)
 	f("run.failed", `{"error": { "type": "io" }}`, false)
@@ -63,6 +64,14 @@ func TestAnEventWithoutCaptureLosesOnlyItsContent(t *testing.T) {
 	f("message.user.submitted", `{ }`, false)
 	f("tool.unregistered", `{"text":"secret"}`, true)
 	f("x.acme.step.done", `{"text":"the vendor's own"}`, false)
+	f("x.sluiceway.step.done", `{"text":"the vendor's own"}`, false)
+	f(TypeReplied, `{"text":"secret"}`, true)
+	f(TypeTitled, `{"title":"secret"}`, true)
+	f("x.sluice.message.delta", `{"text":"secret","index":0}`, true)
+	f(TypeUsage, `{"gen_ai.usage.input_tokens":5,"prompt":"secret"}`, true)
+	f(TypeUsage, `{"gen_ai.usage.input_tokens":5,"cost":{"total":1,"currency":"EUR"}}`, false)
+	f(TypeInstructionDelivered, `{"queued_ms":5,"via":"wake"}`, false)
+	f(TypeInstructionDropped, `{"reason":"cancelled"}`, false)
 }
 
 // Covers R4800.

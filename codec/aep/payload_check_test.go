@@ -1,7 +1,9 @@
 package aep
 
 import (
+	"cmp"
 	"encoding/json"
+	"maps"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,6 +23,18 @@ var fieldsFile = func() (file struct {
 	return file
 }()
 
+// listedFields returns the members of a type in its schema and in ownMetadata, or nil.
+func listedFields(typ string) map[string]string {
+	fields := maps.Clone(fieldsFile.Types[typ])
+	for path := range strings.FieldsSeq(ownMetadata[typ]) {
+		if fields == nil {
+			fields = map[string]string{}
+		}
+		fields[path] = cmp.Or(fields[path], "metadata")
+	}
+	return fields
+}
+
 func hasPathsBelow(fields map[string]string, path string) bool {
 	for p := range fields {
 		if strings.HasPrefix(p, path) {
@@ -35,10 +49,16 @@ func hasPathsBelow(fields map[string]string, path string) bool {
 // payload.
 func checkPayload(t testing.TB, e *Event, typ string, path *string, raw []byte) {
 	t.Helper()
-	fields, ok := fieldsFile.Types[typ]
-	if !ok {
+	fields := listedFields(typ)
+	if fields == nil {
 		t.Errorf("R245: data in %s", typ)
 		return
+	}
+	if path != nil && !hasPathsBelow(fields, *path+".") && !hasPathsBelow(fields, *path+"[]") {
+		if fields[*path] == "" {
+			t.Errorf("R247: %s is not listed: %s", *path, e.Text())
+		}
+		return // a listed member keeps its whole value
 	}
 	switch raw[0] {
 	case '{':

@@ -79,8 +79,7 @@ func (c *call) reportOpenDialog() {
 		return
 	}
 	c.emitPhase(aep.PhaseStopped, s.Steering.cancelOrder())
-	d := &c.result.Events[len(c.result.Events)-1]
-	d.Data["dialog"], d.Metadata = true, []string{"dialog"}
+	c.result.Events[len(c.result.Events)-1].Data["dialog"] = true
 }
 
 // interruptQuestions refuses the questions whose hooks wait, and returns who

@@ -46,7 +46,7 @@ func newChoice(id, name, description string) choice {
 	return choice{ID: id, Label: described(name, description), name: name}
 }
 
-// described returns a label. It has the description too, because a relay takes any
+// described returns a label. It has the description too, because a relay may take any
 // other member for metadata.
 func described(name, description string) string {
 	if name == "" || description == "" || name == description {

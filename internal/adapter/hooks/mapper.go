@@ -18,7 +18,7 @@ type Draft struct {
 	Owner       Owner
 	Data        map[string]any
 	Fields      any      // for attention.answered, the fields of the form
-	Metadata    []string // members of Data that are structural, but in no schema
+	Metadata    []string // members of Data that are structural, but that aep.FieldLevel does not list
 	Redacted    []string // members of Data that are free text, but in no schema
 	Placeholder string   // a form's prompt at the capture level metadata
 }

@@ -77,7 +77,6 @@ func (o *outcome) mark(d *Draft) {
 	d.Data["status"] = "error"
 	if o.exitCode != 0 {
 		d.Data["exit_code"] = o.exitCode
-		d.Metadata = append(d.Metadata, "exit_code")
 	}
 }
 

@@ -212,7 +212,6 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 	prompt, _ := data["prompt"].(string)
 	data["prompt"] = cmp.Or(prompt, c.mapper.tool.Name+" requests input")
 	d := c.emit("attention.requested", subject, data)
-	d.Metadata = []string{"away_ms"}
 	if c.subagent() != "" && d.Run == s.Run.ID { // that run's end would close it for readers
 		d.Run = ""
 	}
@@ -247,7 +246,6 @@ func (c *call) takeNoReason(asked *Draft) {
 		return
 	}
 	asked.Data["no_reason"] = true
-	asked.Metadata = append(asked.Metadata, "no_reason")
 	q.decide = func(a answer) (object, []byte, error) {
 		recorded, reply, err := decide(a)
 		delete(recorded, "text")

@@ -75,6 +75,7 @@ func (r *rig) check(result Result) Result {
 			move(d.Session+"/"+d.Run, "open", "closed")
 		case "attention.requested":
 			move(d.Session+"?"+d.ID, "", "open")
+			checkLoweredQuestion(r.t, d)
 		case "attention.resolved", "attention.timeout":
 			move(d.Session+"?"+d.Subject, "open", "closed")
 		}
@@ -104,6 +105,42 @@ func published(d Draft, level string) object {
 		Type: d.Type, Agent: "agent", Subject: d.Subject, Data: d.Data,
 		Metadata: d.Metadata, Redacted: d.Redacted, Placeholder: d.Placeholder, Fields: d.Fields,
 	}, l)
+}
+
+// checkLoweredQuestion checks that a ceiling removes no member of a question but its
+// context. Relays of all releases then lower it to the same digest (R1732, R4930).
+func checkLoweredQuestion(t *testing.T, d Draft) {
+	t.Helper()
+	for _, level := range []string{"redacted", "full"} {
+		data := published(d, level)
+		lowered, err := aep.Downlevel(nil, encode(object{
+			"aep": "0.1", "id": "q", "type": d.Type, "time": "2026-01-01T00:00:00Z",
+			"source": "urn:test", "agent": "a", "session": "s", "seq": 0, "capture": level, "data": data,
+		}), aep.LevelMetadata)
+		if err != nil {
+			t.Fatal(err)
+		}
+		delete(data, "context")
+		wantJSON(t, withoutTexts(decode[object](t, lowered)["data"]), string(encode(withoutTexts(decode[any](t, encode(data))))))
+	}
+}
+
+// withoutTexts empties the prompt and the labels in a decoded value, and returns it.
+func withoutTexts(v any) any {
+	switch v := v.(type) {
+	case []any:
+		for _, element := range v {
+			withoutTexts(element)
+		}
+	case object:
+		for name, member := range v {
+			if name == "prompt" || name == "label" {
+				v[name] = ""
+			}
+			withoutTexts(member)
+		}
+	}
+	return v
 }
 
 func decode[T any](t *testing.T, text []byte) (v T) {

@@ -128,9 +128,7 @@ func (c *call) startSession(data object) *Draft {
 	data["cwd"] = c.text("cwd")
 	s.Dir = c.name("cwd")
 	c.findOwner(data)
-	d := c.emit("session.started", "", data)
-	d.Metadata = []string{"trigger", "permission_mode", "agent_type"}
-	return d
+	return c.emit("session.started", "", data)
 }
 
 // ensureSession starts or resumes a session whose start hook was missed.

@@ -61,7 +61,7 @@ func (s *stored) describe(c *fields.Codec) {
 	for _, fact := range []*string{&m.project, &m.host, &m.person, &m.label, &m.parent} {
 		fields.Text(c, fact)
 	}
-	describeLabelLevel(c, &m.labelLevel)
+	describeLevel(c, &m.labelLevel)
 	fields.Optional(c, &m.ledger, describeLedger)
 	// Older records end before any of these groups.
 	if c.Tail(true) {
@@ -69,7 +69,7 @@ func (s *stored) describe(c *fields.Codec) {
 	}
 	if c.Tail(true) {
 		fields.Text(c, &m.title)
-		fields.Number(c, &m.titleLevel)
+		describeLevel(c, &m.titleLevel)
 		fields.Number(c, &m.started)
 		m.facts.lastRun.describe(c)
 	}
@@ -81,10 +81,10 @@ func (s *stored) describe(c *fields.Codec) {
 	}
 }
 
-// describeLabelLevel stores metadata as none, under which a row shows its label to the same
-// readers. A stored metadata may also stand for an event
-// without capture, so it is read as full (R1107).
-func describeLabelLevel(c *fields.Codec, level *aep.Level) {
+// describeLevel stores metadata as none, under which a row shows its label or title to the
+// same readers. A stored metadata may also stand for an event without capture, so it is
+// read as full (R1107).
+func describeLevel(c *fields.Codec, level *aep.Level) {
 	stored := *level
 	if stored == aep.LevelMetadata {
 		stored = aep.LevelNone

@@ -144,3 +144,35 @@ func TestAStoredLabelKeepsItsLevel(t *testing.T) {
 	}
 	f("version 1, without capture", storedByVersion1(t), aep.LevelFull)
 }
+
+// Covers R1107, R4800.
+func TestAStoredTitleKeepsItsLevel(t *testing.T) {
+	showsTitle := func(data []byte, ceiling aep.Level) bool {
+		r := newTableRig(t)
+		if err := r.Load(history.Item{ItemKey: history.ItemKey{Name: "s"}, Data: data}); err != nil {
+			t.Fatal(err)
+		}
+		d, _ := r.Description("s", new(aep.Filter))
+		return bytes.Contains(d.Text(nil, aep.CeilingAt(ceiling)), []byte(`"title":"Title"`))
+	}
+	stored := func(capture string) []byte {
+		r := newTableRig(t)
+		r.Add(Write{Event: scanned(t, eventText(0, aep.TypeTitled, capture+`,"data":{"title":"Title"}`)), Stored: Place{Batch: 1}, Millis: 1})
+		return r.Item("s").Data
+	}
+	f := func(name string, data []byte, lowest aep.Level) {
+		t.Helper()
+		if !showsTitle(data, lowest) || showsTitle(data, lowest-1) {
+			t.Errorf("%s: the title is not shown from %v on", name, lowest)
+		}
+	}
+	f("without capture", stored(""), aep.LevelFull)
+	f("metadata", stored(`,"capture":"metadata"`), aep.LevelMetadata)
+	f("redacted", stored(`,"capture":"redacted"`), aep.LevelRedacted)
+
+	// Release 1.12 stored metadata for a title without capture. The level follows the text.
+	older := stored(`,"capture":"metadata"`)
+	older = older[:len(older)-crc32.Size]
+	older[bytes.LastIndex(older, []byte("Title"))+len("Title")] = binary.AppendVarint(nil, int64(aep.LevelMetadata))[0]
+	f("release 1.12, without capture", binary.BigEndian.AppendUint32(older, crc32.ChecksumIEEE(older)), aep.LevelFull)
+}

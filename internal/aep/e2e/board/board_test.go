@@ -27,6 +27,7 @@ const grants = `grant = [
 	{name = "blue", token = "secret-blue", fleet = "blue", may = ["observe", "publish", "control"]},
 	{name = "green", token = "secret-green", fleet = "green", may = ["observe", "publish", "control"]},
 	{name = "wall", token = "secret-wall", fleet = "blue", may = ["observe"]},
+	{name = "guest", token = "secret-guest", fleet = "blue", may = ["observe", "control"], capture = "metadata"},
 	{name = "plus", token = "secret+plus/=", fleet = "blue", may = ["observe"]},
 ]`
 
@@ -245,6 +246,7 @@ func TestBoard(t *testing.T) {
 	run("usageIsCharted", access)          // R2380, R2381, R2382
 	run("usageHasTheBrowsersDays", access) // R2647
 	run("fleetsAreApart", access, plain)
+	run("aCeilingLeavesAWorkingBoard", access) // R247, R4930
 	run("signingIn", access)
 	run("signingOutEndsEveryTab", access)
 	run("aRevokedSignInKeepsNothing", testrelay.Access(t, grants))

@@ -211,16 +211,17 @@ func TestPayloadsAreReducedUnderACeiling(t *testing.T) {
 	add("R245 unknown member", "progress.future", "", `{"a":1}`, "")
 	add("R245 message", "message.a", "", `{"a":1}`, "")
 	add("R244 no data", "run.started", "", "", "")
-	add("R246", "run.started", "", `{"prompt":"SECRET","trigger":"user","other":{"kept":1.0,"big":9007199254740993}}`, `{"trigger":"user","other":{"kept":1.0,"big":9007199254740993}}`)
+	add("R246", "run.started", "", `{"prompt":"SECRET","trigger":"user","cost":{"cache":1.0,"total":9007199254740993}}`, `{"trigger":"user","cost":{"cache":1.0,"total":9007199254740993}}`)
 	add("R246 nested", "tool.failed", "", `{"error":{"type":"E","message":"SECRET"}}`, `{"error":{"type":"E"}}`)
 	add("R246 literal path", "tool.failed", "", `{"error.message":"SECRET","error":{"type":"E"}}`, `{"error":{"type":"E"}}`)
 	add("R246 array", "resource.retrieval.returned", "", `{"documents":[{"id":"a","content":"SECRET"},{"id":"b"}]}`, `{"documents":[{"id":"a"},{"id":"b"}]}`)
-	add("R247 empty table", "control.accepted", "", `{"note":"kept"}`, `{"note":"kept"}`)
+	add("R247 empty table", "control.accepted", "", `{"note":"SECRET"}`, `{}`)
+	add("R247 not listed", "tool.completed", "", `{"output":"SECRET","amount":12,"exit_code":3}`, `{"exit_code":3}`)
 	add("R248 object expected", "tool.failed", "", `{"error":"SECRET","tool":{"name":"B"}}`, `{"tool":{"name":"B"}}`)
 	add("R248 object expected", "tool.failed", "", `{"error":["SECRET"],"tool":{"name":"B"}}`, `{"tool":{"name":"B"}}`)
 	add("R248 object expected", "tool.failed", "", `{"error":null,"tool":{"name":"B"}}`, `{"tool":{"name":"B"}}`)
-	add("R248 array expected", "resource.retrieval.returned", "", `{"documents":{"content":"SECRET"},"x":1}`, `{"x":1}`)
-	add("R248 array expected", "resource.retrieval.returned", "", `{"documents":"SECRET","x":1}`, `{"x":1}`)
+	add("R248 array expected", "resource.retrieval.returned", "", `{"documents":{"content":"SECRET"},"count":1}`, `{"count":1}`)
+	add("R248 array expected", "resource.retrieval.returned", "", `{"documents":"SECRET","count":1}`, `{"count":1}`)
 	add("R248 elements", "resource.retrieval.returned", "", `{"documents":["SECRET",{"id":"a"},null,[{"id":"b"}],5]}`, `{"documents":[{"id":"a"}]}`)
 	add("R249", "attention.requested", "", `{"kind":"permission","prompt":"SECRET"}`, `{"kind":"permission","prompt":"probe requests permission"}`)
 	add("R249 subject", "attention.requested", "Bash \"x\" é", `{"kind":"permission","prompt":"SECRET"}`, `{"kind":"permission","prompt":"probe requests permission: Bash \"x\" é"}`)
@@ -264,9 +265,6 @@ func TestNoPayloadSurvivesByShape(t *testing.T) {
 	for typ, names := range members {
 		for _, name := range names {
 			for _, shape := range shapes {
-				if keptByR247(name, shape) {
-					continue
-				}
 				f.Post(t, relaytest.Event{Type: typ, Session: "s", Seq: seq, Capture: "full", Data: `{"` + name + `":` + shape + `}`}.JSON())
 				seq++
 				if got := w.Text(); strings.Contains(got, "TELLTALE") {
@@ -275,23 +273,4 @@ func TestNoPayloadSurvivesByShape(t *testing.T) {
 			}
 		}
 	}
-}
-
-// keptByR247 tells whether shape has the text in a member that the table of
-// name does not list, so that it stays.
-func keptByR247(name, shape string) bool {
-	object, elements := shape[0] == '{', strings.HasPrefix(shape, "[{") || strings.HasPrefix(shape, "[null")
-	switch name {
-	case "error":
-		return object && (strings.Contains(shape, "text") || strings.Contains(shape, "values"))
-	case "answer":
-		return object && strings.Contains(shape, "message")
-	case "options":
-		return elements && (strings.Contains(shape, "choices") || strings.Contains(shape, "content"))
-	case "fields":
-		return elements && strings.Contains(shape, "content")
-	case "documents":
-		return elements && (strings.Contains(shape, "label") || strings.Contains(shape, "choices"))
-	}
-	return false
 }

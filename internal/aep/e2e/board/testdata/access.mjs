@@ -39,6 +39,33 @@ export async function fleetsAreApart() {
 	assert.equal(await page.getByText("tool-of-blue").filter({ visible: true }).count(), 0);
 }
 
+export async function aCeilingLeavesAWorkingBoard() {
+	const agent = await connect();
+	const session = agent.start("s1", { capture: "full" });
+	const tool = { name: "Bash", call_id: "c1" };
+	const cause = session.emit("tool.requested", { tool, input: "hidden input" });
+	session.emit("tool.completed", { tool, exit_code: 3, output: "hidden output" }, { cause });
+	session.emit("x.sluice.usage.reported", { "gen_ai.usage.input_tokens": 2000, cost: { total: 3, currency: "USD" }, note: "hidden note" });
+	session.emit("x.sluice.message.replied", { text: "hidden reply" }, { capture: undefined });
+	session.emit("x.sluice.session.titled", { title: "hidden title" }, { capture: undefined });
+	const question = session.ask({ ...permission("hidden command"), for: ["guest"], details: "hidden details" });
+	await agent.flush();
+
+	const page = await openTab("");
+	const frames = [""];
+	page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => frames.push(String(payload))));
+	await page.getByLabel("Invitation or token").fill("secret-guest");
+	await page.keyboard.press("Enter");
+	await awaitText(card(page, question), "coder requests permission");
+	for (const text of ["$3.00", "2K tokens"]) await awaitText(page.locator("#usage-today"), text);
+	await press(button(card(page, question), "Allow"));
+	const { data } = await agent.nextCommand();
+	assert.deepEqual([data.answer, data.sluiceceiling], [{ option: "allow" }, "metadata"]);
+	await page.evaluate(() => (location.hash = "session=s1&fleet=blue"));
+	await awaitText(page.locator("#entries .tool", { hasText: "Bash" }), /exit.* 3/i);
+	assert.doesNotMatch((await page.content()) + frames.join(), /hidden (input|output|note|reply|title|command|details)/);
+}
+
 export async function signingIn() {
 	const question = (await connect()).start("s1").ask(permission("make"));
 	const profile = await newProfile();
