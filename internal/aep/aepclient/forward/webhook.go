@@ -225,10 +225,10 @@ func oldKeyOf(e *render.Event, id string) string {
 	return digest(e.Source, id, e.Fleet)
 }
 
-// digest returns 32 hexadecimal digits that identify a list of texts.
 // urlDigest identifies the URL that is in use, without revealing it.
 func (w *Webhook) urlDigest() string { return digest(w.url.String())[:12] }
 
+// digest returns 32 hexadecimal digits that identify a list of texts.
 func digest(texts ...string) string {
 	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q", texts)))
 }
