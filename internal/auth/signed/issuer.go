@@ -146,6 +146,14 @@ func (i *Issuer) Trust(roots *x509.CertPool) { i.source.roots = roots }
 // Name returns the iss claim of the issuer's tokens.
 func (i *Issuer) Name() string { return i.spec.Issuer }
 
+// KeyFile returns the path of its keys as the table has it, or "" if they are fetched.
+func (i *Issuer) KeyFile() string {
+	if i.source.kind != fromFile {
+		return ""
+	}
+	return i.spec.Keys
+}
+
 // Issuers holds the tables of each trusted issuer, by name. Immutable.
 type Issuers map[string][]*Issuer
 

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -55,17 +56,23 @@ func (m Machine) edit(change func(_ auth.AccessText, env map[string]string) (aut
 // checkReload returns why a relay with these variables would not reload its access file.
 // A wrong setting or token file is no reason, because a running relay keeps the previous one.
 func (m Machine) checkReload(env map[string]string) error {
-	cfg, _ := config.FromMap(withListeners(env))
-	cfg.AccessFile = m.path(env[config.EnvAccess])
-	if cfg.TokenFile != "" {
-		cfg.TokenFile = m.path(cfg.TokenFile)
-	}
+	cfg := m.accessConfig(env)
 	tokens, _ := cfg.Tokens()
 	err := cmp.Or(m.checkReadable(env[config.EnvAccess]), cfg.CheckAccessFile(tokens))
 	if err != nil {
 		return fmt.Errorf("the relay refuses the access file and keeps its previous grants: %w", err)
 	}
 	return nil
+}
+
+// accessConfig returns the configuration with which to check the machine's token file and access file.
+func (m Machine) accessConfig(env map[string]string) config.Config {
+	cfg, _ := config.FromMap(withListeners(env))
+	cfg.AccessFile = m.path(env[config.EnvAccess])
+	if cfg.TokenFile != "" {
+		cfg.TokenFile = m.path(cfg.TokenFile)
+	}
+	return cfg
 }
 
 // withListeners adds the addresses that the packaged units give the relay, which decide
@@ -79,7 +86,8 @@ func withListeners(env map[string]string) map[string]string {
 	return all
 }
 
-// checkReadable fails if the machine has the relay's user, and that user may not read a file.
+// checkReadable fails if the machine has the relay's user, and that user cannot read the
+// access file or a key file that it names.
 func (m Machine) checkReadable(name string) error {
 	relay, hasGroup := m.serviceUser()
 	if !hasGroup || relay.user < 0 {
@@ -89,8 +97,26 @@ func (m Machine) checkReadable(name string) error {
 	if err != nil {
 		return err
 	}
-	_, err = m.checkPermission(relay, name, info)
-	return err
+	if _, err := m.checkPermission(relay, name, info); err != nil {
+		return err
+	}
+	access, err := auth.ReadAccessFile(m.path(name))
+	if err != nil {
+		return err
+	}
+	for _, issuer := range access.Issuers {
+		keys := issuer.KeyFile()
+		if keys == "" {
+			continue
+		}
+		if !path.IsAbs(keys) {
+			keys = path.Join(path.Dir(name), keys)
+		}
+		if _, _, err := m.reach(keys); err != nil {
+			return fmt.Errorf("the keys in %q: %w", keys, err)
+		}
+	}
+	return nil
 }
 
 // readAccess returns the access file, and the relay's variables, which name it.

@@ -1,9 +1,14 @@
 package team
 
 import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path"
 	"strings"
 	"testing"
 
@@ -11,7 +16,7 @@ import (
 )
 
 // wantRefusal invites and revokes a person. Both must be saved, and then fail for
-// the reason, or succeed if that is "".
+// the reason, or succeed if that is "". The list of people must warn of it.
 func wantRefusal(t *testing.T, m Machine, reason string) {
 	t.Helper()
 	before := len(grants(t, m.path(accessFile)))
@@ -30,6 +35,12 @@ func wantRefusal(t *testing.T, m Machine, reason string) {
 	f(err, 2)
 	_, err = revoke(m, "alice", "")
 	f(err, 0)
+
+	_, warnings, err := m.People("")
+	fixture.NoError(t, err)
+	if got := strings.Join(warnings, "\n"); (got == "") != (reason == "") || !strings.Contains(got, reason) {
+		t.Errorf("people warns of %q, want %q", got, reason)
+	}
 }
 
 // Covers R4935.
@@ -71,4 +82,25 @@ func TestEditsFailIfTheRelayCannotReadTheFile(t *testing.T) {
 	wantRefusal(t, m, "")
 	fixture.NoError(t, os.Chmod(m.path(accessFile), 0o600))
 	wantRefusal(t, m, "the user sluice may not read")
+}
+
+// Covers R4935 and R1524.
+func TestEditsFailIfTheRelayCannotReadAKeyFile(t *testing.T) {
+	der, err := x509.MarshalPKIXPublicKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)).Public())
+	fixture.NoError(t, err)
+	f := func(keys string, mode fs.FileMode, reason string) {
+		t.Helper()
+		m := initialized(t, "/etc/passwd", fmt.Sprintf("sluice:x:%d:%d:\n", os.Geteuid()+1, testGroup()))
+		if mode != 0 {
+			file := m.path(path.Join(configDir, keys))
+			fixture.NoError(t, os.MkdirAll(path.Dir(file), 0o755))
+			fixture.NoError(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), mode))
+		}
+		fixture.NoError(t, os.WriteFile(m.path(accessFile), fmt.Appendf(nil, "[[issuer]]\nkeys = %q\n", keys), 0o640))
+		wantRefusal(t, m, reason)
+	}
+	f("key.pub", 0o644, "")
+	f("https://keys.sluice.test/jwks", 0, "")
+	f("key.pub", 0o600, "the user sluice may not read")
+	f("../../root/key.pub", 0o644, "hides /root")
 }

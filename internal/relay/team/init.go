@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/surface/service"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
@@ -214,15 +213,16 @@ func (m Machine) plan(wanted map[string]string, h History) (cfg config.Config, w
 	if !m.unitReadsTeamFile() {
 		warnings = append(warnings, fmt.Sprintf("no sluice.service under %q reads %s; install the package, or the units in docs/deploy", m.Root, teamFile))
 	}
-	return cfg, warnings, m.checkSecrets(cfg)
+	return cfg, warnings, checkSecrets(m.accessConfig(env))
 }
 
-// checkSecrets fails if the token file or the access file exists and is invalid.
-func (m Machine) checkSecrets(cfg config.Config) error {
-	if _, err := auth.ReadTokenFile(m.path(cfg.TokenFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+// checkSecrets fails if the token file or the access file exists, and the relay would refuse it.
+func checkSecrets(cfg config.Config) error {
+	tokens, err := cfg.Tokens()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if _, err := auth.ReadAccessFile(m.path(cfg.AccessFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := cfg.CheckAccessFile(tokens); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

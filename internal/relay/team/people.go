@@ -169,9 +169,12 @@ type Person struct {
 // People returns those with access to a fleet, or to any if fleet is "". Names
 // that look alike are next to each other.
 func (m Machine) People(fleet string) (people []Person, warnings []string, _ error) {
-	access, _, err := m.readAccess()
+	access, env, err := m.readAccess()
 	if err != nil {
 		return nil, nil, err
+	}
+	if refusal := m.checkReload(env); refusal != nil {
+		warnings = append(warnings, refusal.Error())
 	}
 	grants := slices.DeleteFunc(access.Grants(), func(g *auth.Grant) bool { return fleet != "" && !g.Sees(fleet) })
 	folded, named := map[string]string{}, map[[2]string]bool{}

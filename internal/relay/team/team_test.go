@@ -162,6 +162,8 @@ func TestInitWritesNothingThatCannotStart(t *testing.T) {
 	f(ownFile, "AEP_TOKEN_FILE=", "clears AEP_TOKEN_FILE")
 	f(accessFile, "[[grant]]\n", "line 1")
 	f(tokenFile, "# none\n", "contains no token")
+	f(tokenFile, "short\n", "shorter than")
+	f(accessFile, "[[grant]]\nname = 'ci'\nmay = ['publish']\ntoken = '${CI_TOKEN}'\n", "unexpanded")
 }
 
 // R1323, R1325
