@@ -108,7 +108,7 @@ func TestAskModuleAllowsOnlyWithAnAnswer(t *testing.T) {
 	fixture.NoError(t, os.WriteFile(filepath.Join(dir, "ask.mjs"), []byte(manual.Page(t, "examples/ask.mjs")), 0o600))
 	start := func(prelude, question string) *asking {
 		program := prelude + `const { ask } = await import("./ask.mjs");
-const { allowed, text } = await ask(process.env.QUESTION, "ls");
+const { allowed, text } = await ask(process.env.QUESTION, "mail kim@example.com");
 console.log(allowed, text.slice(0, 24));`
 		return w.startIn(dir, append(w.as(w.ada.AdapterToken), "QUESTION="+question), "node", "--input-type=module", "-e", program)
 	}
@@ -116,7 +116,11 @@ console.log(allowed, text.slice(0, 24));`
 
 	for option, want := range map[string]string{"allow": "true allowed by ada", "deny": "false denied by ada"} {
 		asker := start("", "--help")
-		w.respond(w.question(), 0, "--option", option)
+		row := w.question()
+		if prompt, _ := row.Questions[0].Data["prompt"].(string); !strings.Contains(prompt, "kim@example.com") {
+			t.Errorf("the prompt hides the recipient: %q", prompt)
+		}
+		w.respond(row, 0, "--option", option)
 		asker.exits(t, 0, want)
 	}
 

@@ -104,6 +104,45 @@ func TestAskForNamedPeople(t *testing.T) {
 	a.exits(t, 3, "Stopped by ada")
 }
 
+// Covers R2545, R4970.
+func TestAskForNamedPeopleWithAPersonalToken(t *testing.T) {
+	const answers = `may = ["observe", "control"]`
+	w := newAskWorld(t, blueGrant("bob", answers)+blueGrant("eve", answers))
+	allow := func(name string, row askRow) int {
+		return run(t, w.as(grantToken(name)), "control", "respond", "--session", row.Session, "--attention", row.Questions[0].ID, "--option", "allow").Code
+	}
+	a := w.ask("--for", "bob", "Deploy?")
+	row := w.question()
+	w.respond(row, 3, "--option", "allow")
+	if eve, bob := allow("eve", row), allow("bob", row); eve != 3 || bob != 0 {
+		t.Fatalf("eve's answer exits with %d, and bob's with %d", eve, bob)
+	}
+	a.exits(t, 0, "Allowed by bob")
+
+	a = w.ask("Delete?")
+	row = w.question()
+	if allow("bob", row) == 0 {
+		t.Error("bob has answered a question that is not for him")
+	}
+	w.respond(row, 0, "--option", "allow")
+	a.exits(t, 0, "Allowed by ada")
+}
+
+// Covers R2257.
+func TestAskShowsARecipientOnlyWithKeepPII(t *testing.T) {
+	w := newAskWorld(t, "")
+	for flag, want := range map[string]bool{"--keep-pii": true, "--label=mail": false} {
+		a := w.ask(flag, "--command", "mail kim@example.com "+w.ada.AdapterToken, "Send?")
+		row := w.question()
+		prompt := fmt.Sprint(row.Questions[0].Data["prompt"])
+		if strings.Contains(prompt, "kim@example.com") != want || strings.Contains(prompt, w.ada.AdapterToken) {
+			t.Errorf("%s: the prompt is %q", flag, prompt)
+		}
+		w.respond(row, 0, "--option", "allow")
+		a.exits(t, 0, "Allowed by ada")
+	}
+}
+
 // Covers R4365.
 func TestAskNamesItsPeopleOnlyIfAddressed(t *testing.T) {
 	w := newAskWorld(t, blueGrant("ci", `may = ["publish"]`))

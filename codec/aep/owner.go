@@ -18,6 +18,12 @@ func (e *Event) IsExclusive() bool {
 	return v.Bool()
 }
 
+// IsUnowned reports whether the attributes [AttrUnowned] and [AttrExclusive] are both true.
+func (e *Event) IsUnowned() bool {
+	v, _ := e.extension(AttrUnowned)
+	return v.Bool() && e.IsExclusive()
+}
+
 func (e *Event) name(attr string) string {
 	v, _ := e.extension(attr)
 	if v.kind != KindString {
@@ -50,12 +56,17 @@ func (s *Scanner) withName(e *Event, attr, name string) *Event {
 		text = append(append(text, attr...), `":`...)
 		text = append(jsontext.AppendQuoted(text, name), '}')
 	}
+	return s.rescan(text)
+}
+
+// rescan returns the event in text, which is a valid event after an edit that keeps it valid.
+func (s *Scanner) rescan(text []byte) (e *Event) {
 	err := s.Scan(text)
 	if err == nil {
 		e, err = s.Event()
 	}
 	if err != nil {
-		panic("aep: an event became invalid with " + attr + ": " + err.Error())
+		panic("aep: an edit made an event invalid: " + err.Error())
 	}
 	return e
 }

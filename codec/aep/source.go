@@ -23,6 +23,10 @@ const (
 // to let nobody else publish into the session or claim it.
 const AttrExclusive = "sluiceexclusive"
 
+// AttrUnowned, with the value true on an exclusive session's first event, says that the
+// publisher itself checks who answers. The session then has no owner.
+const AttrUnowned = "sluiceunowned"
+
 // SourceHost returns the HOST of a source of the form aep://HOST/..., and "" for
 // any other. Any goroutine.
 func SourceHost(source string) string {

@@ -9,7 +9,8 @@ import { execFile } from "node:child_process";
  */
 export function ask(question, command, signal) {
 	return new Promise((resolve) => {
-		const args = ["ask", "--json", "--command", "-", "--", question];
+		// Without --keep-pii, the person would not see to whom a mail or a text message goes.
+		const args = ["ask", "--json", "--keep-pii", "--command", "-", "--", question];
 		const child = execFile("sluice", args, { signal }, (error, stdout, stderr) => {
 			const lastError = stderr.trim().split("\n").at(-1);
 			const { outcome, by, text } = readAnswer(stdout);

@@ -120,7 +120,7 @@ func adapterFlags() []cli.Flag {
 		Name: "secret-env", Local: true,
 		Usage: "also redact each session's value of the environment variable `NAME`, or none; Codex's windows share the first one's environment",
 	}, &cli.BoolFlag{
-		Name: "keep-pii", Usage: "do not redact email addresses and phone numbers", Local: true,
+		Name: flagKeepPII, Usage: keepPIIUsage, Local: true,
 	}, &cli.BoolFlag{
 		Name: "headless-wait", Usage: "also wait for answers in runs without a window, such as claude -p", Local: true,
 	}, &cli.BoolFlag{
@@ -251,7 +251,7 @@ func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) err
 		s.SecretVariables = ""
 	}
 	for flag, value := range map[string]*bool{
-		"keep-pii": &s.KeepPII, "headless-wait": &s.HeadlessWait, flagAllowSay: &s.AllowSay, flagDigestOptional: &s.DigestOptional,
+		flagKeepPII: &s.KeepPII, "headless-wait": &s.HeadlessWait, flagAllowSay: &s.AllowSay, flagDigestOptional: &s.DigestOptional,
 	} {
 		if cmd.IsSet(flag) {
 			*value = cmd.Bool(flag)

@@ -47,6 +47,12 @@ const (
 	digestOptionalUsage = "accept answers without a digest, as other AEP programs send them; they may be for a forged text"
 )
 
+// The flag of both ask and the adapter that keeps personal data (R2257).
+const (
+	flagKeepPII  = "keep-pii"
+	keepPIIUsage = "do not redact email addresses and phone numbers"
+)
+
 var optionID = regexp.MustCompile(`^[\w.-]{1,64}$`)
 
 // wideText matches UTF-16 or UTF-32 that the start of an input does not give away, such as
@@ -80,8 +86,9 @@ does the end of the calling program, if the output is a pipe that nobody reads.
 ` + cmdline.InterruptedHelp + `
 
 Secrets are redacted as the adapter does it, with the adapter's saved --secret-env,
---keep-pii, --project-name and --person. The board shows up to 8 KiB of a command,
-and 1 KiB of the question beside it.
+--keep-pii, --project-name and --person. Give --keep-pii if the person must see an
+email address or a phone number. The board shows up to 8 KiB of a command, and 1 KiB
+of the question beside it.
 
 --json prints "outcome" (allowed, denied, answered, stopped or timeout), "option",
 "text" and "by". If the relay does not name the sender, "by_unverified" replaces "by".
@@ -111,6 +118,7 @@ func (a *app) askCommand() *cli.Command {
 			&cli.StringFlag{Name: "project-name", Usage: "the project's `NAME`, or none", DefaultText: "the repository's folder"},
 			&cli.StringFlag{Name: "person", Usage: "the `NAME` of the person who asks, or none", DefaultText: "the login name"},
 			&cli.StringSliceFlag{Name: "secret-env", Usage: "also redact the value of the environment variable `NAME`"},
+			&cli.BoolFlag{Name: flagKeepPII, Usage: keepPIIUsage},
 		),
 		Action: a.runAsk,
 	}
@@ -265,6 +273,9 @@ func (a *app) askConfig(cmd *cli.Command) (cfg ask.Config, err error) {
 	s.Person = cmp.Or(cmd.String("person"), s.Person, adapter.AutoName)
 	if s.Person == adapter.AutoName {
 		s.Person = a.loginName()
+	}
+	if cmd.IsSet(flagKeepPII) {
+		s.KeepPII = cmd.Bool(flagKeepPII)
 	}
 	if err = cmp.Or(err, s.Validate()); err != nil {
 		return cfg, cmdline.UsageError{Err: err}

@@ -52,6 +52,7 @@ type asker struct {
 	source  string
 	seq     int
 	opening [][]byte // the events up to the question
+	unowned bool     // the question names who may answer, and an owner would keep them out
 
 	// The outcome, once closed is set.
 	closed  bool
@@ -88,6 +89,7 @@ func Run(ctx context.Context, q hooks.Query, cfg Config) (hooks.Verdict, error) 
 
 	inquiry, drafts := hooks.NewInquiry(q, hooks.Options{NewID: newID, Owner: cfg.Names.Owner}, time.Now())
 	a.inquiry = inquiry
+	a.unowned = len(q.For) > 0
 	a.opening = a.publish(drafts)
 	if a.closed {
 		return a.verdict, a.err
@@ -194,6 +196,9 @@ func (a *asker) publish(drafts []hooks.Draft) (texts [][]byte) {
 			data["for"] = d.Data["for"]
 		}
 		event.Extra[aep.AttrExclusive] = true
+		if a.unowned {
+			event.Extra[aep.AttrUnowned] = true
+		}
 		event.Extra["seq"] = a.seq
 		a.seq++
 		text, err := event.Encode(a.source, hooks.InquiryAgent)

@@ -110,6 +110,9 @@ func (k *socket) publish(ev *aep.Event, d hub.Denial) {
 		}
 		if ev.Class() == aep.ClassOrdinary {
 			k.claim(ev.Session(), holder)
+			if holder != "" && ev.IsUnowned() {
+				k.claimant().WaivesOwner.Store(true)
+			}
 		}
 		k.submit(ev)
 	}

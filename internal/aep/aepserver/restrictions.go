@@ -18,7 +18,7 @@ var restrictions = append([]string{
 // filterAttributes are the attributes that AEP or Sluice defines and a filter can test (R211).
 var filterAttributes = []string{
 	"id", "type", "subject", "source", "agent", "session", "run", "step", "epoch", "cause", "severity", "capture",
-	aep.AttrFleet, aep.AttrProject, aep.AttrPerson, aep.AttrOwner, aep.AttrHolder, aep.AttrBy, aep.AttrExclusive, aep.AttrReason,
+	aep.AttrFleet, aep.AttrProject, aep.AttrPerson, aep.AttrOwner, aep.AttrHolder, aep.AttrBy, aep.AttrExclusive, aep.AttrUnowned, aep.AttrReason,
 }
 
 // deleteParametersOf has the query parameters that a DELETE of each route reads, besides

@@ -41,6 +41,8 @@ type Claimant struct {
 
 	// Atomic: a probe is on its way to the loop, or unanswered.
 	Probing atomic.Bool
+	// Atomic: the socket has published an event that asks for a session without an owner (R4970).
+	WaivesOwner atomic.Bool
 }
 
 // Claims says which sockets claim a session (R141 to R147): one lock-sharded

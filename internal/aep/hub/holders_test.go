@@ -84,6 +84,45 @@ func TestHolderAloneUsesItsSession(t *testing.T) {
 	})
 }
 
+// Covers R4970.
+func TestHolderMayWaiveTheOwner(t *testing.T) {
+	const unowned = `,"sluiceunowned":true`
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		r.LoadPeople(true)
+		asker := r.JoinAs("ann-agent")
+		settledAnswers(r, asker, aeptest.Typed(0, "session.started", exclusive+unowned), aeptest.Typed(1, "attention.requested", ""))
+		wantOwner(r, "s", "")
+		wantResumed(r, "bob", asker)
+		r.StartPost("bob-agent", aeptest.Typed(2, "session.ended", "")).WantSoon(" 403 ", isExclusive)
+		deleteFromBlue(r)
+		wantResumeRefused(r, "bob", stillBelongsAnn)
+	})
+	for name, attributes := range map[string][2]string{
+		"not exclusive":       {unowned, unowned},
+		"not the first event": {exclusive, exclusive + unowned},
+	} {
+		t.Run(name, func(t *testing.T) {
+			aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+				r.LoadPeople(true)
+				settledAnswers(r, r.JoinAs("ann-agent"), aeptest.Typed(0, "session.started", attributes[0]), aeptest.Typed(1, "run.started", attributes[1]))
+				wantOwner(r, "s", "ann")
+				wantResumeRefused(r, "bob", stillBelongsAnn)
+			})
+		})
+	}
+}
+
+// Covers R2525, R4970.
+func TestHolderKeepsItsPersonIfAPlainTokenBeginsTheSessionAnew(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		r.LoadPeople(true)
+		settledAnswers(r, r.JoinAs("ann-agent"), exclusiveQuestion)
+		deleteFromBlue(r)
+		r.StartPost("plain", aeptest.Typed(1, "run.started", "")).WantSoon(" 202 ")
+		wantResumeRefused(r, "bob", stillBelongsAnn)
+	})
+}
+
 // Covers R2520.
 func TestHolderFollowsTheFirstEventOfARequest(t *testing.T) {
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {

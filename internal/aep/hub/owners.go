@@ -80,7 +80,7 @@ func (f *Fleet) StampAll(sc *aep.Scanner, g *auth.Grant, events []*aep.Event) {
 	if !f.HasOwners() {
 		return
 	}
-	begun := map[string]string{} // the holders of the sessions that this request begins
+	begun := map[string]summary.Ownership{} // the sessions that this request begins
 	for i, ev := range events {
 		var owner, holder string
 		switch ev.Class() {
@@ -88,11 +88,11 @@ func (f *Fleet) StampAll(sc *aep.Scanner, g *auth.Grant, events []*aep.Event) {
 			owner = f.OwnerOf(ev.Session())
 		case aep.ClassOrdinary:
 			t := f.OwnershipOf(ev.Session())
-			owner, holder = ownerFor(g, t), holderFor(g, ev, t)
+			owner, holder = ownerFor(g, ev, t), holderFor(g, ev, t)
 			if first, ok := begun[ev.Session()]; ok && !t.Exists {
-				holder = first
+				owner, holder = first.Owner, first.Holder
 			} else if !t.Exists {
-				begun[ev.Session()] = holder
+				begun[ev.Session()] = summary.Ownership{Owner: owner, Holder: holder}
 			}
 		}
 		events[i] = sc.WithOwner(sc.WithHolder(ev, holder), owner)
@@ -100,8 +100,11 @@ func (f *Fleet) StampAll(sc *aep.Scanner, g *auth.Grant, events []*aep.Event) {
 }
 
 // ownerFor returns the owner to write into an ordinary event from g.
-func ownerFor(g *auth.Grant, t summary.Ownership) string {
+func ownerFor(g *auth.Grant, ev *aep.Event, t summary.Ownership) string {
 	decided := t.Exists || t.Owner != ""
+	if !decided && ev.IsUnowned() {
+		return ""
+	}
 	// If somebody else has begun the session since this event was admitted, the event must not
 	// carry that person's name.
 	if !decided || !g.ActsAs(t.Owner) {
@@ -135,10 +138,12 @@ func (f *Fleet) claimCounts(k *Claimant, session string, t summary.Ownership) bo
 // normally the session's owner. But a deletion, a restore or a restart can make the relay
 // forget the owner while that person's agent is still waiting for an answer. The person who
 // would own a new session begun with k's grant then counts as the owner (R2525), unless the
-// session began before owners were turned on. The caller holds the claim's lock.
+// session began before owners were turned on, or k holds it and has asked for no owner
+// (R4970). The caller holds the claim's lock.
 func (f *Fleet) OwnerBehind(k *Claimant, t summary.Ownership) string {
 	precedesSetting := t.Exists && t.Stamp == history.Unstamped
-	if t.Owner != "" || precedesSetting || !f.HasOwners() {
+	choseNoOwner := k.WaivesOwner.Load() && t.Exists && t.Holder == k.Grant.Holder()
+	if t.Owner != "" || precedesSetting || choseNoOwner || !f.HasOwners() {
 		return t.Owner
 	}
 	return k.Grant.OwnerOfNew()

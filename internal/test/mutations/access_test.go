@@ -194,7 +194,9 @@ var scriptedMutations = map[string][]mutation{
 	"internal/aep/hub/owners.go": {
 		{"holder of a deleted session", "«f.connectedHolder(session)»", `""`},
 		{"holder of a waiting event", "«first.Holder()»", `""`},
-		{"holder within a request", "holder = «first»", "holder"},
+		{"holder within a request", "first.Owner, «first.Holder»\n", "holder"},
+		{"waiver of the owner", "&& «ev.IsUnowned()»", "false"},
+		{"waiver by the claimant", "«k.WaivesOwner.Load()»", "true"},
 		{"claim of a former holder", "«!f.hasLostHold(k, session, t)»", "true"},
 		{"session from before the setting", "|| «precedesSetting»", "false"},
 		{"exemption of a missing session", "«t.Exists» && t.Stamp", "true"},

@@ -104,6 +104,7 @@ var approvalTrials = []trial{
 	{"cmd/sluice", "^TestAsk(ForNamedPeople|RefusesInput|Withdraws|FailsAtOnce)", map[string][]mutation{
 		"internal/adapter/ask/ask.go": {
 			{"exclusive session", "[aep.AttrExclusive] = «true»", "false"},
+			{"no owner only with named people", "«len(q.For) > 0»", "true"},
 		},
 		"internal/adapter/hooks/inquiry.go": {
 			{"label in the question", `«q.Label != ""» { //`, "false"},
