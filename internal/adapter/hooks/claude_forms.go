@@ -179,6 +179,7 @@ func schemaField(p payload) (f field, supported bool) {
 		f.Min, f.Max = limit("minimum"), limit("maximum")
 	case f.Type == "string":
 		f.minLength, f.maxLength = limit("minLength"), limit("maxLength")
+		f.private = true
 	case f.Type != "boolean":
 		return f, false
 	}

@@ -29,7 +29,16 @@ type field struct {
 	// An elicitation can have constraints that AEP cannot express.
 	integer              bool
 	minLength, maxLength *float64 // in characters or choices
+
+	private bool // its value may be a password, so only the tool gets it
 }
+
+// filledIn stands for a private field's value in attention.answered.
+const filledIn = "[filled in]"
+
+// maxExactInteger is the limit up to which a float64 tells all integers apart. The tools read
+// numbers as that type, so they would act on another number than a larger one that was sent.
+const maxExactInteger = 1<<53 - 1
 
 type choice struct {
 	ID    string `json:"id"`
@@ -82,7 +91,7 @@ func (c *call) askForm(topic, subject, prompt string, f form, reply func(values 
 		if err := f.check(values); err != nil {
 			return nil, nil, err
 		}
-		return object{"values": values}, reply(values), nil
+		return object{"values": f.public(values)}, reply(values), nil
 	}
 	return c.ask(&question{topic: topic, decide: decide}, subject, data)
 }
@@ -122,6 +131,17 @@ func (f form) values(a answer) object {
 		}
 	}
 	return prune(values)
+}
+
+// public returns checked values as the session's readers may see them.
+func (f form) public(values object) object {
+	values = maps.Clone(values)
+	for _, field := range f {
+		if field.private && values[field.ID] != nil {
+			values[field.ID] = filledIn
+		}
+	}
+	return values
 }
 
 func (f form) check(values object) error {
@@ -188,6 +208,9 @@ func (f field) check(value any) error {
 	case float64:
 		if f.integer && v != math.Trunc(v) {
 			return errors.New("must be an integer")
+		}
+		if f.Type == "number" && math.Abs(v) > maxExactInteger {
+			return fmt.Errorf("must be between -%d and %[1]d, or the agent would get another number", int64(maxExactInteger))
 		}
 		if f.Type == "number" {
 			return checkRange(v, f.Min, f.Max, "")

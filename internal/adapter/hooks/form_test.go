@@ -97,3 +97,25 @@ func TestQuestionsHaveWhatTheirDialogsShow(t *testing.T) {
 	f(dialog(`"type":"ask_user"`), `"type":"boolean","label":"Sure? — Or say why not"`)
 	f(dialog(`"type":"info","urls":["https://a.example"],"prompt":"Find the price"`), "a.example (Find the price)")
 }
+
+// Covers R1734.
+func TestOnlyTheToolGetsTheTextOfAnMCPForm(t *testing.T) {
+	r := newContentRig(t, claudeCode, "full")
+	const values = `{"word":"tangerine","n":2,"region":"eu"}`
+	asked := r.fire("Elicitation", `"requested_schema":{"properties":{
+		"word":{"type":"string"},"note":{"type":"string"},"n":{"type":"integer"},"region":{"enum":["eu"]}}}`)
+	answered := r.answer(asked.Question, `{"values":`+values+`}`)
+	wantJSON(t, r.output(answered)["content"], values)
+	for _, level := range []string{"redacted", "full"} {
+		wantJSON(t, published(answered.Events[1], level)["answer"], `{"values":{"word":"[filled in]","n":2,"region":"eu"}}`)
+	}
+
+	asked = r.fire("Elicitation", `"requested_schema":{"properties":{"word":{"type":"string"}}}`)
+	answered = r.answer(asked.Question, `{"text":"tangerine"}`)
+	wantJSON(t, r.output(answered)["content"], `{"word":"tangerine"}`)
+	wantJSON(t, published(answered.Events[1], "full")["answer"], `{"values":{"word":"[filled in]"}}`)
+
+	asked = r.fire("PermissionRequest", callOf("AskUserQuestion", `{"questions":[{"question":"Which fruit?"}]}`))
+	answered = r.answer(asked.Question, `{"text":"tangerine"}`)
+	wantJSON(t, published(answered.Events[1], "full")["answer"], `{"values":{"1":"tangerine"}}`)
+}

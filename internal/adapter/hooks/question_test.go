@@ -116,6 +116,7 @@ func TestQuestionsLeftToTheTool(t *testing.T) {
 	f(time.Minute, "Elicitation", `"requested_schema":{"properties":{"a":{"type":"object"}}}`)
 }
 
+// Covers R4971.
 func TestFormValuesAreChecked(t *testing.T) {
 	f := func(property, valid, want string, invalid ...string) {
 		t.Helper()
@@ -128,6 +129,8 @@ func TestFormValuesAreChecked(t *testing.T) {
 		wantJSON(t, r.output(r.answer(id, valid))["content"], `{"a":`+want+`}`)
 	}
 	f(`{"type":"integer","minimum":1,"maximum":3}`, `{"text":"2"}`, `2`, `0`, `4`, `1.5`, `"2"`)
+	f(`{"type":"integer"}`, `{"values":{"a":9007199254740991}}`, `9007199254740991`, `9007199254740993`, `1234567890123456789`)
+	f(`{"type":"number"}`, `{"text":"-9007199254740991"}`, `-9007199254740991`, `-1234567890123456789`)
 	f(`{"type":"boolean"}`, `{"text":"false"}`, `false`, `1`, `"true"`)
 	f(`{"type":"string","maxLength":2}`, `{"text":"éé"}`, `"éé"`, `"abc"`, `true`)
 	f(`{"enum":["x","y"]}`, `{"option":"y"}`, `"y"`, `"z"`, `["x"]`)

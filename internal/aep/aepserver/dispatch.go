@@ -84,6 +84,7 @@ func (d *dispatch) audit(found control.Claimants) {
 		return
 	}
 	f := s.hub.StoredFleet(found.Fleet)
+	d.ev = d.k.w.scanner.AuditCopy(d.ev)
 	d.ev = f.Stamp(&d.k.w.scanner, d.grant, d.ev)
 	if s.store.SubmitOne(store.Submission{Worker: d.k.w.Worker, Fleet: f, From: d, Sender: d.k, Ahead: true}, d.ev) != store.Finished {
 		d.wait()

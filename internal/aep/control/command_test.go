@@ -38,6 +38,24 @@ func TestCommandsCrossNodesInOrder(t *testing.T) {
 	})
 }
 
+// Covers R397, R398.
+func TestOnlyTheTargetGetsTheTextOfAnAnswerOnAnyNode(t *testing.T) {
+	answer := strings.Replace(aeptest.SentBy("ann", "s", "control.attention.respond"), `"seq":1`,
+		`"subject":"q","data":{"answer":{"text":"tangerine","values":{"word":"tangerine","n":2}}}`, 1)
+	aeptest.WithCluster(t, func(c *aeptest.Cluster) {
+		for _, n := range []*aeptest.Node{c.A, c.B} {
+			agent, reader := c.Claimant(n, "blue", "ann", "s"), c.C.JoinAs("blue", `{"type":"subscribe"}`)
+			sender := c.Send("blue", answer)
+			c.Pass(time.Second)
+			sender.WantFrames("refusals")
+			agent.WantFrames("the command", answer)
+			aeptest.WantInOrder(c.T, reader.Answers(), `"data":{"answer":{"values":{"n":2}}}`)
+			agent.Reset()
+			c.Pass(aeptest.Tick)
+		}
+	})
+}
+
 // Covers R403, R404, R814 and R816.
 func TestChangesWhileTheAuditCopyIsStored(t *testing.T) {
 	f := func(name, code string, deliveries int, change func(c *aeptest.Cluster, agent, sender *aeptest.Wire)) {

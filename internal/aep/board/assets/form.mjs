@@ -63,14 +63,22 @@ function valueOf(element, field) {
 	return field.type === "number" ? Number(given[0]) : given[0];
 }
 
-/** Returns the values by field, or points at a required one that is missing. @param {HTMLElement} parent @param {Field[]} fields */
+/** Says why a field's value cannot be sent, or returns "". @param {Field} field @param {unknown} value */
+function faultOf(field, value) {
+	if (field.required && value === undefined) return "This needs an answer.";
+	const isInexact = typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+	return isInexact ? "This has too many digits. The agent would get another number." : "";
+}
+
+/** Returns the values by field, or points at the first one that cannot be sent. @param {HTMLElement} parent @param {Field[]} fields */
 export function readValues(parent, fields) {
 	const elements = children(parent);
 	const values = fields.map((field, i) => valueOf(elements[i], field));
-	const missing = fields.findIndex((field, i) => field.required && values[i] === undefined);
-	if (missing < 0) return Object.fromEntries(fields.map((field, i) => [field.id, values[i]]));
-	const [first] = inputs("input", elements[missing]);
-	first.setCustomValidity("This needs an answer.");
+	const faults = fields.map((field, i) => faultOf(field, values[i]));
+	const faulty = faults.findIndex(Boolean);
+	if (faulty < 0) return Object.fromEntries(fields.map((field, i) => [field.id, values[i]]));
+	const [first] = inputs("input", elements[faulty]);
+	first.setCustomValidity(faults[faulty]);
 	first.reportValidity();
 	return undefined;
 }

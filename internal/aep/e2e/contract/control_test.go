@@ -164,7 +164,7 @@ func TestWhatDeclaresAcceptedCommands(t *testing.T) {
 }
 
 // TestExactText: the target gets the message as sent, white space and all;
-// audit copies are trimmed (R194) and under their ceiling (R241, R398).
+// audit copies are trimmed (R194) and under their ceiling (R241), and lack an answer's text (R398).
 // Covers R397.
 func TestExactText(t *testing.T) {
 	t.Parallel()
@@ -176,13 +176,18 @@ func TestExactText(t *testing.T) {
 	c := relaytest.Command("control.attention.respond", "s")
 	c.ID, c.Capture, c.Data = "retried", "redacted", `{"answer": {"text":"SECRET","values":{"n":1.0}} }`
 	text := " \t" + c.JSON() + " \t"
+	audit := withCapture(t, c.JSON(), "redacted", `{"answer":{"values":{"n":1.0}}}`)
 	for range 2 { // R399: a retry is routed again
 		sender.Say(text)
 		fixture.WantTexts(t, "target", target.Replayed(1), []string{text})
-		if got := plain.Event().Data; got != c.JSON() {
-			t.Errorf("R194: audit copy %q", got)
-		}
+		wantJSON(t, "R398: audit copy", plain.Event().Data, audit)
 		wantJSON(t, "R241: audit copy under a ceiling", low.Event().Data, withCapture(t, c.JSON(), "metadata", `{"answer":{"values":{"n":1.0}}}`))
+	}
+	c.Data = `{"answer": {"option":"allow"} }`
+	sender.Say(" \t" + c.JSON() + " \t")
+	target.Replayed(1)
+	if got := plain.Event().Data; got != c.JSON() {
+		t.Errorf("R194: audit copy %q", got)
 	}
 	pretty := strings.Replace(c.JSON(), `,"data"`, ",\r\n\"data\"", 1)
 	sender.Say(pretty)

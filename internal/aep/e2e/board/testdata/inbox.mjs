@@ -10,6 +10,7 @@ const form = {
 	fields: [
 		{ id: "name", type: "string", label: "Release name", required: true },
 		{ id: "copies", type: "number", label: "Copies", min: 1, max: 9 },
+		{ id: "order", type: "number", label: "Order" },
 		{ id: "notify", type: "boolean", label: "Notify" },
 		{ id: "region", type: "select", label: "Region", choices: [{ id: "n", label: "North" }, { id: "s", label: "South" }] },
 		{ id: "sizes", type: "select", label: "Sizes", multi: true, choices: [{ id: "t", label: "Tiny" }, { id: "h", label: "Huge" }] },
@@ -74,6 +75,11 @@ export async function answersByKeyboard() {
 	await press(button(fields, "Send")); // without the required field
 	await type(fields.getByLabel("Release name"), "Maple");
 	await type(fields.getByLabel("Copies"), "3");
+	const order = fields.getByLabel("Order");
+	await type(order, "1234567890123456789");
+	await page.keyboard.press("Enter");
+	assert.match(await order.evaluate((/** @type {HTMLInputElement} */ input) => input.validationMessage), /another number/);
+	await order.fill("9007199254740991");
 	await press(fields.getByLabel("Yes"), "Space");
 	await tabTo(fields.getByLabel("North"));
 	await page.keyboard.press("ArrowDown");
@@ -81,7 +87,7 @@ export async function answersByKeyboard() {
 	session.ask({ kind: "input", prompt: "Anything else?" }); // a changed row keeps what was typed
 	await awaitText(page, "Anything else?");
 	await press(button(fields, "Send"));
-	await expectAnswer(filled, { values: { name: "Maple", copies: 3, notify: true, region: "s", sizes: ["h"] } });
+	await expectAnswer(filled, { values: { name: "Maple", copies: 3, order: 9007199254740991, notify: true, region: "s", sizes: ["h"] } });
 	await awaitTitle(page, 2);
 }
 
