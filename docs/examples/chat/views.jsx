@@ -1,6 +1,6 @@
 // What the chat looks like. Nothing here talks to the relay.
 import { getToolName, isToolUIPart } from "ai";
-import { useEffect, useRef, useState } from "react";
+import { useEffect, useLayoutEffect, useRef, useState } from "react";
 
 /** @import { UseChatHelpers } from "@ai-sdk/react" */
 /** @import { Event } from "@sluice-relay/client" */
@@ -33,11 +33,37 @@ function Part({ part }) {
 
 /** @param {{question: Event, answer: (option: string) => Promise<void>}} props */
 export function Question({ question, answer }) {
-	return <section>
+	const section = useRef(/** @type {HTMLElement | null} */ (null));
+	const isSettling = useSettling(section);
+	return <section ref={section}>
 		<strong>{String(question.data?.prompt)}</strong>
-		<Command run={() => answer("allow")}>Allow</Command>
-		<Command run={() => answer("deny")}>Deny</Command>
+		<Command run={() => answer("allow")} isSettling={isSettling}>Allow</Command>
+		<Command run={() => answer("deny")} isSettling={isSettling}>Deny</Command>
 	</section>;
+}
+
+/**
+ * Reports whether an element has just appeared or moved on the screen. A click on it was then meant for something else:
+ * the first half of a double click answers one question, and the next one takes its place.
+ * @param {import("react").RefObject<HTMLElement | null>} element
+ */
+function useSettling(element) {
+	const top = useRef(Infinity);
+	const timer = useRef(0);
+	const [isSettling, setSettling] = useState(true);
+	useLayoutEffect(() => {
+		const before = top.current;
+		const measure = () => { top.current = element.current?.getBoundingClientRect().top ?? 0; };
+		measure();
+		if (Math.abs(top.current - before) > 6) {
+			setSettling(true);
+			clearTimeout(timer.current);
+			timer.current = window.setTimeout(() => setSettling(false), 700); // longer than a person needs to notice a change
+		}
+		addEventListener("scroll", measure); // the user's own scrolling is no surprise
+		return () => removeEventListener("scroll", measure);
+	});
+	return isSettling;
 }
 
 /** @param {{isBusy: boolean, refusal?: Refusal, send: Chat["sendMessage"], stop: () => Promise<void>}} props */
@@ -68,15 +94,17 @@ function ignoreSecondClick(event) {
 	if (event.detail > 1) event.preventDefault();
 }
 
-/** A button that shows why its command has failed. @param {{run: () => Promise<void>, children: string}} props */
-function Command({ run, children }) {
+/** A button that shows why its command has failed. @param {{run: () => Promise<void>, isSettling?: boolean, children: string}} props */
+function Command({ run, isSettling, children }) {
 	const [problem, setProblem] = useState("");
-	function click() {
+	/** @param {import("react").MouseEvent} event */
+	function click(event) {
+		if (isSettling && event.detail > 0) return; // a key has no detail, and goes to the focus, which moves with its button
 		setProblem("");
 		run().catch((error) => setProblem(error.message));
 	}
 	return <>
-		<button type="button" onClick={click}>{children}</button>
+		<button type="button" aria-disabled={isSettling} onClick={click}>{children}</button>
 		{problem && <span role="alert">{problem}</span>}
 	</>;
 }

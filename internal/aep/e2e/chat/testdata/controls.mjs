@@ -113,6 +113,39 @@ export async function approve(alice, bob) {
 	await chat.close();
 }
 
+/** @param {User} alice */
+export async function doubleClick(alice) {
+	say("a double click on Allow answers only one of two questions");
+	const chat = new Chat(alice, "order-8");
+	const tab = await chat.open((page) => page.setViewportSize({ width: 600, height: 800 }));
+	const paid = alice.site.payments.length;
+	await chat.send(tab, "two refunds");
+	await chat.streams("[refund: working] [refund: working]", asking[1], asking[1]);
+	// The page itself makes the second click, so that a busy machine cannot delay it.
+	const second = await button(tab, "Allow").first().evaluateHandle((first) => {
+		const { x, y, width, height } = first.getBoundingClientRect();
+		const hit = new Promise((resolve) => {
+			const observer = new MutationObserver(() => {
+				if (first.isConnected) return;
+				observer.disconnect();
+				const target = document.elementFromPoint(x + width / 2, y + height / 2);
+				target?.dispatchEvent(new MouseEvent("click", { bubbles: true, detail: 2 }));
+				resolve(target?.textContent);
+			});
+			observer.observe(document.body, { childList: true, subtree: true });
+		});
+		return { hit };
+	});
+	await button(tab, "Allow").last().click({ trial: true }); // it waits until both take clicks
+	await button(tab, "Allow").first().click();
+	assert.equal(await second.evaluate(({ hit }) => hit), "Allow");
+	await button(tab, "Deny").click();
+	await eventually(async () => (await chat.events("run.*")).at(-1)?.type, "run.finished");
+	assert.deepEqual((await chat.events("attention.answered")).map(({ data }) => data?.answer), [{ option: "allow" }, { option: "deny" }]);
+	await eventually(() => alice.site.payments.length, paid + 1);
+	await chat.close();
+}
+
 /** @param {User} bob @param {Chat} hers It has an open question. */
 async function keepsOut(bob, hers) {
 	say("a second user who posts her chat's ID gets a chat of his own");

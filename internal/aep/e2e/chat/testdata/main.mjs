@@ -6,7 +6,9 @@ import * as messages from "./messages.mjs";
 import { install, say, Site, startNetwork } from "./site.mjs";
 import { options, signIn } from "./user.mjs";
 
-install(options, "app");
+install(options, "app", [
+	["stand-ins.mjs", 'if (text === "refund")', 'if (text === "two refunds") return [call("refund", { euros: 5 })[0], ...call("refund", { euros: 5 })];\nif (text === "refund")'],
+]);
 install(options, "impatient", options.slow ? [] : [
 	["chat.jsx", "new SluiceTransport({", "new SluiceTransport({ interruptAfter: 6000,"],
 	["server.mjs", "new Chats({", "new Chats({ interruptAfter: 6000,"],
@@ -22,6 +24,7 @@ async function withoutFaults() {
 	const alice = await visit("app", options.relay);
 	await controls.stop(alice);
 	await controls.approve(alice, await signIn(browser, alice.site, "bob"));
+	await controls.doubleClick(alice);
 	await messages.change(alice);
 	await messages.outgrowAPost(alice);
 	await messages.switchChats(alice);
