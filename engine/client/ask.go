@@ -77,6 +77,8 @@ type question struct {
 // released, or the client is closed.
 func (s *Session) Ask(ctx context.Context, asked Question) (Answer, error) {
 	c := s.client
+	asked.Options = slices.Clone(asked.Options)
+	asked.From = slices.Clone(asked.From)
 	q, err := s.newQuestion(asked)
 	if err != nil {
 		return Answer{}, err

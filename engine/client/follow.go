@@ -26,6 +26,9 @@ type FollowOptions struct {
 	// Last begins with up to that many recent events, at most 10,000, of the one session
 	// that Filter names. A Cursor wins over it.
 	Last int
+	// Fleet is that of the one session that Filter names, such as "default". Only its
+	// events are yielded, recent and live. It needs ShowFleet.
+	Fleet string
 	// Delay is how long the relay may hold routine events to send them together.
 	// Zero is the relay's default, and a negative value asks for none.
 	Delay time.Duration
@@ -53,9 +56,15 @@ type Item struct {
 // [Options.Timeout] of the start; later outages are waited out. A token from a function
 // or a file may be refused for as long. Close ends the loop without an error.
 func (c *Client) Follow(ctx context.Context, o FollowOptions) iter.Seq2[Item, error] {
+	query := url.Values{}
+	invalid := setFilter(query, o.Filter) // at once, because the caller may change it (R4980)
 	return func(yield func(Item, error) bool) {
+		if invalid != nil {
+			yield(Item{}, invalid)
+			return
+		}
 		f := &follower{
-			query: url.Values{}, cursor: cmp.Or(o.Cursor, "now"), showFleet: o.ShowFleet,
+			query: maps.Clone(query), cursor: cmp.Or(o.Cursor, "now"), showFleet: o.ShowFleet, onlyFleet: o.Fleet,
 			seen: memory[struct{}]{limit: maxRememberedEvents}, yield: yield,
 		}
 		if err := f.run(ctx, c, o); err != nil {
@@ -69,6 +78,7 @@ type follower struct {
 	query     url.Values
 	cursor    string
 	showFleet bool
+	onlyFleet string // or "" for any
 	hasFleets bool   // the relay names them on this stream
 	pageFleet string // of the recent events, if any were read
 	seen      memory[struct{}]
@@ -78,11 +88,12 @@ type follower struct {
 const errNoFleets = unsupportedError("this relay cannot name each event's fleet")
 
 func (f *follower) run(ctx context.Context, c *Client, o FollowOptions) error {
-	if err := setFilter(f.query, o.Filter); err != nil {
-		return err
+	session := onlySession(f.query.Get("filter"))
+	if o.Fleet != "" && (!o.ShowFleet || session == "") {
+		return usage("Fleet needs ShowFleet, and a filter that names one session")
 	}
 	if o.Last != 0 {
-		isOver, err := f.beginWithRecent(ctx, c, o)
+		isOver, err := f.beginWithRecent(ctx, c, session, o)
 		if isOver || err != nil {
 			return err
 		}
@@ -146,6 +157,9 @@ func (f *follower) deliver(b block) error {
 		fleet := ""
 		if f.hasFleets {
 			fleet = data.text("sluicefleet")
+		}
+		if f.onlyFleet != "" && fleet != f.onlyFleet {
+			return nil
 		}
 		if f.showFleet {
 			item.Fleet = fleet

@@ -31,8 +31,7 @@ func (p eventsPage) check() error {
 // It reports whether the loop has ended meanwhile.
 //
 // The stream goes on from the page's own cursor, so the page need not be fresh (R59).
-func (f *follower) beginWithRecent(ctx context.Context, c *Client, o FollowOptions) (isOver bool, err error) {
-	session := onlySession(o.Filter)
+func (f *follower) beginWithRecent(ctx context.Context, c *Client, session string, o FollowOptions) (isOver bool, err error) {
 	switch {
 	case o.Last < 0 || o.Last > maxLast:
 		return true, usage("Last must be from 0 to %d", maxLast)
@@ -46,6 +45,9 @@ func (f *follower) beginWithRecent(ctx context.Context, c *Client, o FollowOptio
 	query := maps.Clone(f.query) // it has only the filter so far
 	query.Set("session", session)
 	query.Set("last", strconv.Itoa(o.Last))
+	if o.Fleet != "" {
+		query.Set("fleet", o.Fleet)
+	}
 	page, err := awaitPage[eventsPage](ctx, c, "/sessions/events", query)
 	if err != nil && c.life.Err() == nil {
 		return true, err
@@ -54,7 +56,7 @@ func (f *follower) beginWithRecent(ctx context.Context, c *Client, o FollowOptio
 		return true, nil // Close ends a loop without an error
 	}
 	f.cursor = page.Cursor
-	f.pageFleet = cmp.Or(page.Fleet, "default")
+	f.pageFleet = cmp.Or(o.Fleet, page.Fleet, "default")
 	for _, item := range f.itemsOf(page) {
 		if ctx.Err() != nil {
 			return true, cancelled(ctx)
@@ -67,8 +69,8 @@ func (f *follower) beginWithRecent(ctx context.Context, c *Client, o FollowOptio
 }
 
 // onlySession returns the session of a filter that names exactly one, or else "".
-func onlySession(filter map[string]any) string {
-	text := encode(filter["session"]) // setFilter has shown that it has a text
+func onlySession(filter string) string {
+	text := parseObject([]byte(filter)).get("session")
 	var names []string
 	if json.Unmarshal(text, &names) == nil && len(names) == 1 {
 		return names[0]

@@ -54,8 +54,9 @@ type Update struct {
 // It reconnects, fails and ends like [Client.Follow]. If the relay cannot watch,
 // the error has [KindRefused] and the reason "unsupported".
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Update, error] {
+	query, invalid := watchQuery(o.Filter) // at once, because the caller may change it (R4980)
 	return func(yield func(Update, error) bool) {
-		query, err := watchQuery(o.Filter)
+		err := invalid
 		if err == nil {
 			err = c.read(ctx, newWatcher(query, yield))
 		}

@@ -3,7 +3,7 @@ import { accept, parsePost, Refusal } from "./ai-sdk/post.mjs";
 import { failureOf, headOf, Run } from "./ai-sdk/run.mjs";
 import { atMost } from "./ai-sdk/signals.mjs";
 import { heartbeatIntervalOf, checkBusy } from "./ai-sdk/silence.mjs";
-import { checkOptions, demand, interruptedText } from "./ai-sdk/wire.mjs";
+import { checkOptions, copyOf, demand, interruptedText } from "./ai-sdk/wire.mjs";
 import { connect, SluiceError } from "./client.mjs";
 
 /** @import * as api from "./ai-sdk-server.mjs" */
@@ -60,7 +60,7 @@ export class Chats {
 			waitUntil(new Promise((resolve) => { settle = resolve; })); // first, so that nothing has begun if the host throws
 			/** @type {Slot} */
 			const slot = {};
-			const occupied = this.#occupy(session, attributes, posted, generate, slot);
+			const occupied = this.#occupy(session, copyOf(attributes), posted, generate, slot);
 			settle(this.#confirmEnd(slot, occupied));
 			return Response.json({ run: await occupied });
 		} catch (error) {

@@ -6,7 +6,7 @@ import { abortable } from "./ai-sdk/signals.mjs";
 import { heartbeatIntervalOf } from "./ai-sdk/silence.mjs";
 import { Tab } from "./ai-sdk/tab.mjs";
 import { Watch } from "./ai-sdk/watch.mjs";
-import { checkOptions, demand, interruptedText, lookUp } from "./ai-sdk/wire.mjs";
+import { checkOptions, copyOf, demand, interruptedText, lookUp } from "./ai-sdk/wire.mjs";
 
 /** @import { ChatTransport } from "ai" */
 /** @import * as api from "./ai-sdk.mjs" */
@@ -37,7 +37,7 @@ export class SluiceTransport {
 		demand(typeof options?.sluice?.follow === "function", "sluice must be a client from connect");
 		demand(typeof options.session === "string" && options.session !== "", "session must be the name of the chat's session");
 		checkOptions("SluiceTransport", options, (name) => transportOptions.includes(name));
-		this.#options = options;
+		this.#options = { ...options };
 		this.#tab = new Tab(options.sluice, options.session, heartbeatIntervalOf(options.interruptAfter));
 	}
 
@@ -47,7 +47,7 @@ export class SluiceTransport {
 		demand(!options.repeatable || typeof options.addToolOutput === "function", "repeatable needs the chat's addToolOutput");
 		checkOptions("watch", options, (name) => watchOptions.includes(name));
 		this.#watching = options.signal;
-		await new Watch(this.#tab, options).perform();
+		await new Watch(this.#tab, { ...options, repeatable: copyOf(options.repeatable) }).perform();
 	}
 
 	async stop() {
@@ -97,9 +97,10 @@ export class SluiceTransport {
 	/** @param {Parameters<ChatTransport<any>["sendMessages"]>[0]} request @param {() => void} onSend */
 	async #post(request, onSend) {
 		const { sluice, session } = this.#tab;
+		request.abortSignal?.throwIfAborted();
 		// Take the cursor first: the reply may begin before the server responds.
-		const { cursor } = await lookUp(sluice, session, { signal: request.abortSignal });
-		const post = await preparePost(this.#options, request);
+		// A later abort must not cancel this, because the SDK also aborts when the user opens another chat.
+		const [{ cursor }, post] = await Promise.all([lookUp(sluice, session), preparePost(this.#options, request)]);
 		onSend();
 		return { cursor, run: await runOf(await post()) };
 	}

@@ -110,3 +110,8 @@ func TestAWatchYieldsAtAPauseAndInAnOutage(t *testing.T) {
 func TestNodeJoinsOnlyTheWritesOfABacklogOrACommand(t *testing.T) {
 	runNode(t, "testdata/joining.mjs")
 }
+
+// Covers R4980.
+func TestACallCopiesItsArgumentsAtOnce(t *testing.T) {
+	runNode(t, "testdata/copies.mjs")
+}

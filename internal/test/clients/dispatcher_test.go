@@ -1,10 +1,12 @@
 package clients
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -117,6 +119,36 @@ func TestNodeUsesTheProxyWithAnyUndici(t *testing.T) {
 	forEachUndici(t, "none undici6 undici7 undici8", func(_ *testing.T, p *undiciProgram) {
 		p.work(p.url)
 		p.work("http://"+p.plain, "SLUICE_PLAIN_PROXY=1")
+	})
+}
+
+// Covers R4101.
+func TestNodeDeclinesAGatewaysHTTP2(t *testing.T) {
+	forEachUndici(t, "none undici7 undici8", func(t *testing.T, p *undiciProgram) {
+		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: p.plain})
+		gateway := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.ProtoMajor != 1 {
+				t.Errorf("%s comes over %s", r.URL.Path, r.Proto)
+			}
+			proxy.ServeHTTP(w, r)
+		}))
+		pair, err := tls.LoadX509KeyPair(filepath.Join(p.home, "cert.pem"), filepath.Join(p.home, "key.pem"))
+		must(t, err)
+		gateway.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "http/1.1"}}
+		gateway.EnableHTTP2 = true
+		gateway.StartTLS()
+		t.Cleanup(gateway.Close)
+
+		p.work(gateway.URL)
+		p.work(gateway.URL, "NODE_USE_ENV_PROXY=1", "NODE_NO_WARNINGS=1")
+		if strings.HasSuffix(t.Name(), "none") {
+			return
+		}
+		own, _ := startLoopbackTunnels(t)
+		p.work(gateway.URL, "DISPATCHER=proxied", "OWN_PROXY="+own)
+		p.env = append(p.env, "https_proxy=")
+		p.work(gateway.URL, "DISPATCHER=knowing")
+		p.work(gateway.URL, "DISPATCHER=knowing", "INSTALL=1")
 	})
 }
 

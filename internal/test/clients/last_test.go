@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -190,6 +191,48 @@ func TestRecentEventsOfOtherFleetsAreAGap(t *testing.T) {
 		reader.do("follow", object{"filter": object{"session": "s"}, "last": 5})
 		reader.wantItems("gap:other-fleets twin+")
 	})
+}
+
+// Covers R4981.
+func TestAFollowWithAFleetYieldsNoOthersEvents(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := machine.people["alice"].AdapterToken
+		team.publishForged(machine.operator, "theirs")
+		team.publishForged(alice, "recent")
+		reader := team.driver()
+		reader.do("connect", object{"url": team.url, "token": machine.operator})
+		filter := object{"session": "s"}
+		reader.do("follow", object{"filter": filter, "last": 5, "fleet": fleet, "show_fleet": true})
+		cursor := reader.wantItems(fleet + "/recent+")[0].Cursor
+		team.publishForged(machine.operator, "theirs-too")
+		team.publishForged(alice, "live")
+		reader.wantItems(fleet + "/live+")
+		reader.do("follow", object{"filter": filter, "last": 5, "cursor": cursor, "fleet": "default", "show_fleet": true})
+		reader.wantItems("default/theirs-too+")
+
+		for _, options := range []object{{"filter": filter, "last": 5, "fleet": fleet}, {"fleet": fleet, "show_fleet": true}} {
+			failure := reader.begin("follow", options).reply().Error
+			if failure == nil { // it may fail at the first read instead
+				reader.begin("next", nil).fails("usage")
+			} else if failure.Kind != "usage" {
+				t.Errorf("%v fails with %+v", options, *failure)
+			}
+		}
+	})
+}
+
+// Covers R4981.
+func TestNodeKeysPanesByFleetAndName(t *testing.T) {
+	command := needing("node", "testdata/panes.mjs")(t)
+	t.Parallel()
+	team := newTeam(t, "node", nil)
+	team.start()
+	command = append(command, "http://"+team.plain, machine.operator, machine.people["alice"].AdapterToken, fleet)
+	out, err := exec.CommandContext(t.Context(), command[0], command[1:]...).CombinedOutput()
+	if err != nil || string(out) != "passed\n" {
+		t.Fatalf("%v\n%s", err, out)
+	}
 }
 
 // Covers R4900.

@@ -60,7 +60,7 @@ function parseResults(parts) {
 	for (const part of parts.slice(-maxParts)) {
 		const { state, toolCallId, output = null, errorText } = part ?? {};
 		check(state !== "approval-responded", "An approval cannot be posted. The tool must ask for it through the relay.");
-		if (state === "output-available") results.push({ type: "tool-output-available", toolCallId, output });
+		if (state === "output-available") results.push({ type: "tool-output-available", toolCallId, output: structuredClone(output) });
 		if (state === "output-error" && isString(errorText)) results.push({ type: "tool-output-error", toolCallId, errorText });
 	}
 	return results;

@@ -7,7 +7,7 @@ import { Draft } from "./draft.mjs";
 import { Encoder, fragmentsOf } from "./encoder.mjs";
 import { chunksOf } from "./replay.mjs";
 import { abortable, backOff, Serial } from "./signals.mjs";
-import { aliveType, checkOptions, failedText, interruptedText } from "./wire.mjs";
+import { aliveType, checkOptions, copyOf, failedText, interruptedText } from "./wire.mjs";
 
 /** @import { Client, Session } from "../client.mjs" */
 /** @import { ChatsOptions, Generate, Turn, Usage } from "../ai-sdk-server.mjs" */
@@ -242,11 +242,12 @@ export class Run {
 	/** @type {Turn["ask"]} */
 	async #ask(prompt, { toolCallId, ...options } = {}) {
 		checkOptions("a turn's ask", options, (name) => !["run", "cause", "signal"].includes(name)); // the session checks the others
+		const copies = Object.fromEntries(Object.entries(options).map(([name, value]) => [name, copyOf(value)]));
 		const { signal } = this.#turn;
 		const cause = toolCallId === undefined ? undefined : await this.#encoder.calls.causeOf(toolCallId, signal);
 		const goOn = toolCallId === undefined ? undefined : this.#draft.noteQuestion(toolCallId);
 		if (goOn) await this.checkpoint(); // now, because the worker may be killed while it waits
-		const answer = await this.#session.ask(prompt, { ...options, run: this.id, cause, signal }).catch(async (error) => {
+		const answer = await this.#session.ask(prompt, { ...copies, run: this.id, cause, signal }).catch(async (error) => {
 			// A Stop withdraws the question just before it aborts the signal.
 			const isStopped = signal.aborted || error?.kind === "cancelled";
 			if (isStopped || !goOn) throw error;

@@ -14,14 +14,6 @@ import { bytesOf, isName, isPositive, MiB, newID, parse, stringify } from "./val
 /** @import { Timer } from "./time.mjs" */
 /** @import { Json } from "./values.mjs" */
 
-/** Binds an answer to the question that the caller has seen. @param {Relay} relay @param {Json} data @param {Json} question @param {string} token @param {AbortSignal} signal */
-async function bindAnswer(relay, data, question, token, signal) {
-	// With check, the relay reads no session (R3201).
-	const list = parse(await relay.read("/sessions?check=1", token, signal));
-	if (!list) throw new Error("the server answers with a page that is not the relay's");
-	return { ...data, sluicedigests: [digest(question.data)], sluiceceiling: list.ceiling };
-}
-
 /** One command. It counts the copies that may have arrived, because a refusal speaks for one copy only (R1743). */
 export class Order {
 	/** @type {Set<string>} the steps that have completed */
@@ -33,6 +25,9 @@ export class Order {
 	/** @type {Timer} */
 	#deadline;
 	#giveUp = () => {};
+	/** The command as it was at the call. Its last member is its data. */
+	#text;
+	#needsCeiling;
 	#copies = 0;
 	#rejections = 0;
 	#isSubscribed = false;
@@ -48,32 +43,35 @@ export class Order {
 		demand(timeout === undefined || isPositive(timeout), "timeout must be a positive number of milliseconds");
 		const about = question && { subject: question.id, cause: question.id };
 		/** @type {Json} */
-		this.event = envelope(type, { id, source: relay.source, agent: relay.agent, session }, data, { ...attributes, ...about });
-		demand(bytesOf(stringify(this.event)) <= MiB, "the command is over 1 MiB");
+		const event = envelope(type, { id, source: relay.source, agent: relay.agent, session }, data, { ...attributes, ...about });
+		// The digest binds an answer to the question that the caller has seen.
+		if (question?.data) event.data = { ...event.data, sluicedigests: [digest(question.data)], sluiceceiling: undefined };
+		this.#text = stringify(event);
+		demand(bytesOf(this.#text) <= MiB, "the command is over 1 MiB");
 		demand(!question || isName(question.id), "the question must be an event");
-		demand(!question || question.data || this.event.data?.answer?.option === "deny", "a question without data can only be denied");
+		demand(!question || question.data || event.data?.answer?.option === "deny", "a question without data can only be denied");
 		if (!relay.hasToken) throw new SluiceError("unauthorized", "a command needs a token");
 		this.relay = relay;
-		this.question = question;
+		this.event = { id, type, session };
+		this.#needsCeiling = Boolean(question?.data);
 		this.timeout = timeout ?? 10_000;
 		this.#isTimedPerStep = timeout === undefined;
 	}
 
 	/** @param {AbortController} call @returns {Promise<api.Event>} */
 	async run(call) {
-		const { relay, event, question } = this;
+		const { relay, event } = this;
 		const { signal } = call;
 		const retry = new Retry(relay);
 		this.#giveUp = () => call.abort(this.#refusal ?? retry.failure());
 		this.#noteStep("start");
 		try {
-			if (question?.data) await retry.run(signal, () => this.#bind(question, signal));
-			const text = JSON.stringify(event);
+			if (this.#needsCeiling) await retry.run(signal, () => this.#stateCeiling(signal));
 			return await retry.run(signal, async () => {
 				const connection = await Connection.open(relay, "token", "control", signal);
 				this.#noteStep("socket's token");
 				connection.onOpen = () => this.#noteStep("handshake");
-				return connection.converse({}, signal, (message) => this.#receive(message, connection, text)).finally(() => clearTimeout(this.#timer));
+				return connection.converse({}, signal, (message) => this.#receive(message, connection)).finally(() => clearTimeout(this.#timer));
 			});
 		} catch (error) {
 			const isRejected = error instanceof SluiceError && error.kind === "rejected";
@@ -93,23 +91,26 @@ export class Order {
 		this.#deadline = later(this.timeout, this.#giveUp);
 	}
 
-	/** @param {Json} question @param {AbortSignal} signal */
-	async #bind(question, signal) {
+	/** Tells the asker how much of the question this token can read. @param {AbortSignal} signal */
+	async #stateCeiling(signal) {
 		const token = await this.relay.token("token", signal);
 		this.#noteStep("request's token");
-		this.event.data = await bindAnswer(this.relay, this.event.data, question, token, signal);
+		// With check, the relay reads no session (R3201).
+		const list = parse(await this.relay.read("/sessions?check=1", token, signal));
+		if (!list) throw new Error("the server answers with a page that is not the relay's");
+		if (list.ceiling !== undefined) this.#text = `${this.#text.slice(0, -2)},"sluiceceiling":${stringify(list.ceiling)}}}`;
 		this.#noteStep("ceiling");
 	}
 
-	/** @param {Json} message @param {Connection} connection @param {string} text the command @returns {api.Event | void} */
-	#receive(message, connection, text) {
+	/** @param {Json} message @param {Connection} connection @returns {api.Event | void} */
+	#receive(message, connection) {
 		const { session, id } = this.event;
 		const sendIn = (/** @type {number} */ ms) => {
 			clearTimeout(this.#timer);
 			this.#timer = later(ms, send);
 		};
 		const send = () => {
-			connection.send(text);
+			connection.send(this.#text);
 			this.#copies++;
 			sendIn(this.timeout / 4);
 		};

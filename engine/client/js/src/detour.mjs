@@ -1,4 +1,4 @@
-// The options that lead a request or a socket through the proxy, or past it (R4100 to R4102).
+// The options that lead a request or a socket through the proxy, or past it, and over HTTP/1.1 (R4100 to R4102).
 
 import { demand } from "./errors.mjs";
 import { runtime } from "./host.mjs";
@@ -15,12 +15,12 @@ export function demandCurrentNode() {
 
 /**
  * Returns the dispatcher behind Node's fetch and WebSocket, which may come from any copy of undici in the program.
- * Node's own is version 8, which reads only this key.
+ * Node's own is version 8, which reads only the key 2. The fetch of an older one reads the key 1.
  * @returns {any}
  */
-function globalDispatcher() {
+function globalDispatcher(key = 2) {
 	void globalThis.Response; // loads Node's own undici
-	return /** @type {any} */ (globalThis)[Symbol.for("undici.globalDispatcher.2")];
+	return /** @type {any} */ (globalThis)[Symbol.for(`undici.globalDispatcher.${key}`)];
 }
 
 /** Returns a member that undici keeps under a symbol. @param {any} dispatcher @param {string} name */
@@ -38,6 +38,22 @@ export function directRoute(relay) {
 	const agent = memberOf(dispatcher, "no proxy agent");
 	demand(agent, "this EnvHttpProxyAgent offers no direct connection, and would send the token through HTTP_PROXY: use https");
 	return { dispatcher: agent };
+}
+
+/**
+ * Keeps Node from using HTTP/2 on a route. There, giving up a request ends only its stream, and the retry takes the same dead connection.
+ * @param {Json} route @returns {Json}
+ */
+export function withoutHTTP2(route) {
+	const usual = runtime && globalDispatcher();
+	if (!usual) return route;
+	/** @param {Json} request @param {Json} handler */
+	const dispatch = (request, handler) => {
+		// The program may have replaced fetch with that of an older undici, whose handlers Node's dispatcher refuses.
+		const dispatcher = route.dispatcher ?? (handler.onRequestStart ? usual : globalDispatcher(1));
+		return dispatcher.dispatch({ ...request, allowH2: false }, handler);
+	};
+	return { ...route, dispatcher: { dispatch, webSocketOptions: (route.dispatcher ?? usual).webSocketOptions } };
 }
 
 /** The way through the proxy that the environment names for the relay. */

@@ -24,7 +24,7 @@ export class EventFeed {
 	/** Of the latest event that take has yielded, or "" unless the relay has named it. */
 	fleet = "";
 	hasOpened = false;
-	/** Tells the times apart that a session was added, so that its events are no repeats the next time. @type {(session: unknown) => number} */
+	/** Tells the times apart that a session was added, so that its events are no repeats the next time. @type {(session: unknown, fleet: string) => number} */
 	openingOf = () => 0;
 	#delay;
 	#showFleet;
@@ -114,7 +114,7 @@ export class EventFeed {
 
 	/** Remembers an event, and reports whether it has come before (R4871). @param {Json} event @param {string} fleet "" unless the relay has named it */
 	#isRepeat({ session, source, id }, fleet) {
-		const opening = this.openingOf(session);
+		const opening = this.openingOf(session, fleet);
 		const cameUnnamed = fleet !== "" && this.#seen.get({ source: ["", session, opening, source], id });
 		return cameUnnamed || !this.#seen.add({ source: [fleet, session, opening, source], id }, true);
 	}

@@ -13,8 +13,9 @@ const known = {
 	reply: ["id", "join", "attributes"],
 	command: ["question", "id", "attributes", "timeout"],
 	sessions: ["filter", "since", "signal"],
-	follow: ["filter", "cursor", "last", "delay", "showFleet", "compress", "transport", "signal"],
-	add: ["last"],
+	follow: ["filter", "cursor", "last", "fleet", "delay", "showFleet", "compress", "transport", "signal"],
+	add: ["last", "fleet"],
+	remove: ["fleet"],
 	watch: ["filter", "transport", "signal"],
 };
 

@@ -22,6 +22,18 @@ export function checkLast(last) {
 	demand(last === undefined || (Number.isInteger(last) && Number(last) >= 0 && Number(last) <= 10_000), "last must be a whole number from 0 to 10,000");
 }
 
+/** Returns the fleet that a call names, or "" for any. @param {{fleet?: string}} options @param {boolean} showFleet the follow's */
+export function fleetOf(options, showFleet) {
+	if (!("fleet" in options)) return "";
+	// Taken as any fleet, a row's missing one would show other customers' sessions.
+	demand(isID(options.fleet), 'fleet must be a name; a row without one is in the fleet "default"');
+	demand(showFleet, "fleet needs a follow with showFleet");
+	return options.fleet;
+}
+
+/** @param {unknown} session @param {string} fleet "" for any */
+const keyOf = (session, fleet) => `${fleet.length} ${fleet}${session}`;
+
 /**
  * The stream reconnects from its cursor at once after a change, while the pages are read. Only an added session's own
  * events wait for its page. That page is fresh and requested later, so it ends at that cursor or beyond.
@@ -31,8 +43,10 @@ export class Panes {
 	#feed;
 	#signal;
 	#filter;
-	/** @type {Map<unknown, Pane>} by session */
+	/** @type {Map<string, Pane>} by fleet and session */
 	#panes = new Map();
+	/** @type {Set<unknown>} the names of their sessions */
+	#names;
 	/** @type {Set<Pane>} those that hold events back */
 	#waiting = new Set();
 	#openings = 0;
@@ -47,14 +61,18 @@ export class Panes {
 	#failure;
 	#change = deferred();
 
-	/** @param {Relay} relay @param {EventFeed} feed @param {string[]} sessions @param {number} last for the only session @param {AbortSignal} signal must abort in the end */
-	constructor(relay, feed, sessions, last, signal) {
+	/**
+	 * @param {Relay} relay @param {EventFeed} feed
+	 * @param {{sessions: string[], fleet: string, last: number}} list fleet and last are for the only session @param {AbortSignal} signal must abort in the end
+	 */
+	constructor(relay, feed, { sessions, fleet, last }, signal) {
 		this.#relay = relay;
 		this.#feed = feed;
 		this.#signal = signal;
 		this.#filter = feed.filter ?? {};
-		feed.openingOf = (session) => this.#panes.get(session)?.opening ?? 0;
-		for (const session of sessions) this.#panes.set(session, new Pane(relay, session, this.#filter, 0));
+		this.#names = new Set(sessions);
+		feed.openingOf = (...place) => this.#paneOf(...place)?.opening ?? 0;
+		for (const session of sessions) this.#panes.set(keyOf(session, fleet), new Pane(relay, session, fleet, this.#filter, 0));
 		if (last > 0) this.#load([...this.#panes.values()][0], last).catch((error) => this.#fail(error));
 		onAbort(signal, () => {
 			this.#panes.forEach((pane) => pane.life.abort());
@@ -62,30 +80,32 @@ export class Panes {
 		});
 	}
 
-	/** @param {string} session @param {number} last */
-	async add(session, last) {
+	/** @param {string} session @param {string} fleet "" for any @param {number} last */
+	async add(session, fleet, last) {
 		demand(isID(session), "session must be a name of at most 1,024 bytes");
 		demand(!session.includes("*"), "no filter can name a session with a star"); // the relay would refuse the stream of all (R216)
-		const open = this.#panes.get(session);
+		const open = this.#panes.get(keyOf(session, fleet));
 		if (open) return open.added;
-		const filter = stringify({ ...this.#filter, session: [...this.#panes.keys(), session] });
+		const overlaps = fleet === "" ? this.#names.has(session) : this.#panes.has(keyOf(session, ""));
+		demand(!overlaps, "a session cannot be in the list both with a fleet and without one");
+		const filter = stringify({ ...this.#filter, session: [...new Set(this.#names).add(session)] });
 		demand(String(new URLSearchParams({ filter })).length <= maxFilterLength, "this follow has no room for another session's name");
-		const pane = new Pane(this.#relay, session, this.#filter, ++this.#openings);
-		this.#panes.set(session, pane);
+		const pane = new Pane(this.#relay, session, fleet, this.#filter, ++this.#openings);
+		this.#panes.set(keyOf(session, fleet), pane);
 		this.#noteChange();
 		pane.added = this.#load(pane, last).catch((error) => {
-			this.remove(session);
+			this.remove(session, fleet);
 			throw error;
 		});
 		return pane.added;
 	}
 
-	/** @param {string} session */
-	remove(session) {
-		const pane = this.#panes.get(session);
+	/** @param {string} session @param {string} fleet as it was added */
+	remove(session, fleet) {
+		const pane = this.#panes.get(keyOf(session, fleet));
 		if (!pane) return;
 		pane.life.abort();
-		this.#panes.delete(session);
+		this.#panes.delete(keyOf(session, fleet));
 		this.#waiting.delete(pane);
 		if (this.#panes.size === 0) this.#feed.cursor = "now"; // nobody needs what comes until the next add
 		this.#noteChange();
@@ -116,8 +136,14 @@ export class Panes {
 		}
 	}
 
+	/** Returns the pane that gets an event. @param {unknown} session @param {string} fleet "" unless the relay has named it */
+	#paneOf(session, fleet) {
+		return this.#panes.get(keyOf(session, "")) ?? this.#panes.get(keyOf(session, fleet));
+	}
+
 	#noteChange() {
-		this.#feed.filter = { ...this.#filter, session: [...this.#panes.keys()] };
+		this.#names = new Set([...this.#panes.values()].map(({ session }) => session));
+		this.#feed.filter = { ...this.#filter, session: [...this.#names] };
 		this.#hasChanged = true;
 		this.#hangUp();
 	}
@@ -157,8 +183,9 @@ export class Panes {
 	#route(item) {
 		if (!item.event) this.#panes.forEach((pane) => pane.passPage());
 		if (item.gap === "restored") this.#panes.forEach((pane) => pane.forgetLog());
-		const pane = this.#panes.get(item.event?.session);
-		if (!pane || !item.event) return this.#push(item);
+		if (!item.event || !this.#names.has(item.event.session)) return this.#push(item);
+		const pane = this.#paneOf(item.event.session, this.#feed.fleet);
+		if (!pane) return; // it is another fleet's
 		const arrival = { event: item.event, fleet: this.#feed.fleet };
 		if (pane.held) return void pane.held.push(arrival);
 		const verdict = pane.judge(arrival);

@@ -41,12 +41,16 @@ class Follower(Reader[Item]):
         filter: Mapping[str, Any] | None,
         cursor: str,
         last: int,
+        fleet: str,
         delay: float | None,
         show_fleet: bool,
         compress: bool,
     ) -> None:
         require(isinstance(cursor, str), "the cursor must be a string")
+        require(isinstance(fleet, str), 'fleet must be a name, such as "default"')
+        require(show_fleet or not fleet, "fleet needs show_fleet")
         super().__init__(relay)
+        self._only_fleet = fleet
         self._cursor = cursor or "now"
         self._show_fleet = show_fleet
         self._has_fleets = False  # the relay names them on this stream
@@ -62,7 +66,7 @@ class Follower(Reader[Item]):
         self._query["show_fleet"] = "1" if show_fleet else "auto"
         if compress:
             self._query["compress"] = "1"
-        target = recent_target(filter, last)
+        target = recent_target(filter, last, fleet)
         self._page_target = "" if cursor else target  # until the page has been read
         self._page_fleet = ""
         self._recent: deque[Item] = deque()
@@ -123,6 +127,8 @@ class Follower(Reader[Item]):
         if name or not message:  # an event may be nested too deeply for Python
             return Item(None, string(message, "reason") or "damaged", self._cursor)
         fleet = string(message, "sluicefleet") if self._has_fleets else ""
+        if self._only_fleet and fleet != self._only_fleet:
+            return None
         if self._is_repeat(message, fleet):
             return None
         if self._show_fleet:

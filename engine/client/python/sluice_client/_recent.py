@@ -26,22 +26,27 @@ class Recent:
     has_other_fleets: bool
 
 
-def recent_target(filter: Mapping[str, Any] | None, last: int) -> str:
+def recent_target(filter: Mapping[str, Any] | None, last: int, fleet: str) -> str:
     """Returns the path and the query of the page, or "" if last asks for none.
 
     The stream goes on from the page's own cursor, so the page need not be fresh (R59).
     """
     is_count = type(last) is int and 0 <= last <= _MAX_LAST
     require(is_count, f"last must be a whole number from 0 to {_MAX_LAST}")
-    if last == 0:
+    if last == 0 and not fleet:
         return ""
     members = dict(filter or {})
     session = members.get("session")
     if isinstance(session, (list, tuple)) and len(session) == 1:
         session = session[0]
     is_name = isinstance(session, str) and session != ""
-    require(is_name, "last needs a filter that names one session")
+    option = "last" if last else "fleet"
+    require(is_name, f"{option} needs a filter that names one session")
+    if last == 0:
+        return ""
     query = {"filter": encode(members), "session": session, "last": last}
+    if fleet:
+        query["fleet"] = fleet
     return "/sessions/events?" + urlencode(query, errors="surrogatepass")
 
 

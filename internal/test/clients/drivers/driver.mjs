@@ -116,10 +116,10 @@ const operations = {
 	},
 	abort: ({ target }) => questions.get(target)?.abort(),
 	command: ({ session, type, data, question, id, attributes, timeout }) => client.command(session, type, data, { question, id, attributes, timeout }),
-	follow({ filter, cursor, last, delay, transport, compress, show_fleet: showFleet }) {
+	follow({ filter, cursor, last, fleet, delay, transport, compress, show_fleet: showFleet }) {
 		following.abort();
 		following = new AbortController();
-		items = client.follow({ filter, cursor, last, delay, transport, compress, showFleet, signal: following.signal });
+		items = client.follow({ filter, cursor, last, delay, transport, compress, showFleet, ...(fleet && { fleet }), signal: following.signal });
 	},
 	watch({ filter, transport }) {
 		following.abort();

@@ -31,7 +31,15 @@ from sluice_client import (
 
 Request = dict[str, Any]
 
-FOLLOW_OPTIONS = ("filter", "cursor", "last", "delay", "show_fleet", "compress")
+FOLLOW_OPTIONS = (
+    "filter",
+    "cursor",
+    "last",
+    "fleet",
+    "delay",
+    "show_fleet",
+    "compress",
+)
 
 output = threading.Lock()
 problems = count()

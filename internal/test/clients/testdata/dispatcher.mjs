@@ -1,12 +1,13 @@
 // Runs before the driver, as the start of a Node program that uses undici.
 //
 //	UNDICI      the directory of the copy to import, if any
+//	INSTALL     set if its fetch and WebSocket replace Node's
 //	DISPATCHER  the global dispatcher to set, if any: a name from the table below
 
 import dns from "node:dns";
 import { createRequire } from "node:module";
 
-const { UNDICI, DISPATCHER, OWN_PROXY } = process.env;
+const { UNDICI, INSTALL, DISPATCHER, OWN_PROXY } = process.env;
 
 // No name resolves, and no name server is asked.
 Object.assign(dns, {
@@ -26,4 +27,5 @@ const dispatchers = {
 	environment: () => new undici.EnvHttpProxyAgent({ connect: { lookup } }),
 	proxied: () => new undici.ProxyAgent({ uri: OWN_PROXY }),
 };
+if (INSTALL) undici.install();
 if (DISPATCHER) undici.setGlobalDispatcher(dispatchers[DISPATCHER]());

@@ -126,6 +126,24 @@ function slowClient(app) {
 }
 
 export const together = {
+	async "a prompt is posted although the user leaves during the look-up"() {
+		const app = new App();
+		const { link, sluice } = slowClient(app);
+		const { transport } = await app.tab({ transport: { sluice }, watch: false });
+		/** @param {string} text @param {AbortSignal} abortSignal */
+		const send = (text, abortSignal) => transport.sendMessages(/** @type {any} */ ({ chatId: "c", trigger: "submit-message", messages: [user(text, text)], abortSignal }));
+		await assert.rejects(send("aborted before", AbortSignal.abort()));
+		const { opened, open: respond } = gate();
+		link.wait = () => opened;
+		const leaving = new AbortController();
+		const sending = send("hi", leaving.signal);
+		leaving.abort();
+		await assert.rejects(sending);
+		respond();
+		await until(() => app.saved.length > 0);
+		assert.equal(textOf(app.saved[0]), "hi");
+	},
+
 	async "the page gets a refused prompt back, until it sends the next"() {
 		/** @type {any[]} */
 		const refusals = [];

@@ -30,6 +30,7 @@ type request struct {
 	ShowFleet               bool   `json:"show_fleet"`
 	FailWhenFull            bool   `json:"fail_when_full"`
 	Compress                bool
+	Fleet                   string
 	Epoch                   *int64
 	Source, As, Handle      string
 	Timeout, Heartbeat      time.Duration
@@ -292,7 +293,7 @@ func (d *driver) command(ctx context.Context, r request) (any, error) {
 }
 
 func (d *driver) follow(r request) {
-	o := client.FollowOptions{Filter: r.Filter, Cursor: r.Cursor, Last: r.Last, ShowFleet: r.ShowFleet, Compress: r.Compress, Delay: optional(r.Delay)}
+	o := client.FollowOptions{Filter: r.Filter, Cursor: r.Cursor, Last: r.Last, Fleet: r.Fleet, ShowFleet: r.ShowFleet, Compress: r.Compress, Delay: optional(r.Delay)}
 	d.next = pull(d.client.Follow(d.newLoop(), o), func(item client.Item) object {
 		if item.Event == nil {
 			return object{"gap": item.Gap, "cursor": item.Cursor}
