@@ -73,6 +73,14 @@ func (r *Relay) Trust(roots *x509.CertPool) {
 	r.HTTP.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots}
 }
 
+// TLSRejected reports whether the peer has an invalid certificate or does not speak TLS.
+// Another attempt would fail in the same way.
+func TLSRejected(err error) bool {
+	_, isInvalid := errors.AsType[*tls.CertificateVerificationError](err)
+	_, isPlain := errors.AsType[tls.RecordHeaderError](err)
+	return isInvalid || isPlain || errors.Is(err, http.ErrSchemeMismatch)
+}
+
 // withAuthorityAdvice adds AuthorityAdvice to an error that calls for it, once.
 func withAuthorityAdvice(err error) error {
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown && !strings.Contains(err.Error(), AuthorityAdvice) {

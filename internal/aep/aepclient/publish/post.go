@@ -2,7 +2,6 @@ package publish
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -275,12 +274,10 @@ func (e finalError) Unwrap() []error { return []error{ErrFinal, e.error} }
 func attemptError(err error) error {
 	err = client.WithoutURL(err)
 	_, busy := errors.AsType[*client.Busy](err)
-	_, wrong := errors.AsType[*tls.CertificateVerificationError](err)
-	_, plain := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case err == nil, busy:
 		return err
-	case client.Refused(err), wrong, plain, errors.Is(err, http.ErrSchemeMismatch):
+	case client.Refused(err), client.TLSRejected(err):
 		return finalError{err}
 	}
 	return fmt.Errorf("no answer from the relay: %w", err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
@@ -82,8 +83,9 @@ func (q *Reading) FetchBuffered(ctx context.Context, r *client.Relay, session st
 }
 
 // Fetch adds every text that the relay holds in a session, open or closed (R1741).
-// It skips what the relay refuses to show, and retries other failures until ctx
-// ends. An error means that texts may be missing.
+// It skips what the relay refuses to show, and gives up if [client.TLSRejected]. It retries other
+// failures until ctx ends, and then returns the last that the end has not caused. An error means
+// that texts may be missing.
 func (q *Reading) Fetch(ctx context.Context, r *client.Relay, session string) error {
 	// No place has all texts. The row outlasts trims, but has only open questions. The
 	// buffer outlasts the history's trims, but leaves out a repeated source and ID.
@@ -102,17 +104,28 @@ func (q *Reading) Fetch(ctx context.Context, r *client.Relay, session string) er
 		fromReplay(inBuffer(session)),
 		fromReplay(inLog(session)),
 	}
+	var lastCause error
 	for {
 		var failed []textSource
-		var failure error
+		var cause error
 		for i, err := range readTogether(ctx, sources) {
-			if err != nil && !client.Refused(err) {
-				failed = append(failed, sources[i])
-				failure = cmp.Or(failure, err)
+			if client.TLSRejected(err) {
+				return err
+			}
+			if err == nil || client.Refused(err) {
+				continue
+			}
+			failed = append(failed, sources[i])
+			if !errors.Is(err, ctx.Err()) {
+				cause = cmp.Or(cause, err)
 			}
 		}
-		if failure == nil || client.Pause(ctx, lookupInterval) != nil {
-			return failure
+		if len(failed) == 0 {
+			return nil
+		}
+		lastCause = cmp.Or(cause, lastCause)
+		if client.Pause(ctx, lookupInterval) != nil {
+			return cmp.Or(lastCause, context.Cause(ctx))
 		}
 		sources = failed
 	}
