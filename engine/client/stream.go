@@ -127,6 +127,7 @@ func (s *streams) stream(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = response.Body.Close() }()
+	defer cancel(nil) // first, or net/http would keep the stream open to drain it
 	patience := patienceFor(response.Header.Get("Sluice-Heartbeat-Ms"), streamSilence)
 	body := transport.NewWatchdog(patience, func() { cancel(errSilent) }).Reader(transport.ShortReader(response.Body))
 	// A stream cannot ping, so a new one is the only check.

@@ -42,19 +42,27 @@ func (r *Relay) Do(req *http.Request) (*http.Response, error) {
 		cancel(nil)
 		return nil, err
 	}
-	resp.Body = cancelOnClose{resp.Body, cancel}
+	resp.Body = cancelOnClose{resp.Body, cancel, isEventStream(resp)}
 	return resp, nil
 }
 
 // cancelOnClose releases a request's context with its response.
 type cancelOnClose struct {
 	io.ReadCloser
-	cancel context.CancelCauseFunc
+	cancel   context.CancelCauseFunc
+	isStream bool
 }
 
 func (c cancelOnClose) Close() error {
+	if c.isStream {
+		c.cancel(nil) // first, or net/http would keep the stream open to drain it
+	}
 	defer c.cancel(nil)
 	return c.ReadCloser.Close()
+}
+
+func isEventStream(resp *http.Response) bool {
+	return strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream")
 }
 
 // Observed returns the same relay, but its requests and WebSockets report their progress. It
@@ -105,7 +113,7 @@ func (o observer) RoundTrip(req *http.Request) (*http.Response, error) {
 	body := observedBody{resp.Body, report}
 	if upgraded, ok := resp.Body.(io.Writer); ok {
 		resp.Body = observedConn{body, upgraded}
-	} else if resp.Body != nil && !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") {
+	} else if resp.Body != nil && !isEventStream(resp) {
 		resp.Body = body
 	}
 	return resp, nil

@@ -89,15 +89,15 @@ func (d *doctor) openStream(ctx context.Context, query url.Values, header http.H
 	}
 	if response.StatusCode != http.StatusOK {
 		s.body, _ = io.ReadAll(io.LimitReader(response.Body, maxBody))
-		_ = response.Body.Close()
 		cancel()
+		_ = response.Body.Close()
 		close(s.ended)
 		s.stop = func() {}
 		return s, nil
 	}
 	if !late.Stop() { // the head arrived just as the timeout fired
-		_ = response.Body.Close()
 		cancel()
+		_ = response.Body.Close()
 		return nil, errTimeout
 	}
 	var reading sync.WaitGroup

@@ -117,7 +117,6 @@ func (w watch) attempt(ctx context.Context, connected func()) error {
 		return client.WithoutURL(err)
 	}
 	defer resp.Body.Close()
-	defer cancel(nil) // first, or net/http would keep the stream open to drain it
 	switch kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); {
 	case resp.StatusCode != http.StatusOK:
 		return answerError(w.relay, resp, noRoute)
