@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -177,7 +178,18 @@ func (r *relay) explain(cause error) error {
 	if denial := r.denial(cause); denial != nil {
 		return denial
 	}
-	return failure(KindUnreachable, "", "cannot reach the relay at %s: %v", r.route(), cmp.Or(cause, errSilent))
+	return failure(KindUnreachable, "", "cannot reach the relay at %s: %v", r.route(), r.advise(cause))
+}
+
+// advise returns the cause of an outage, which may be nil. Until a connection has worked, the way
+// to the relay may be wrong, so it adds how to take the other one.
+func (r *relay) advise(cause error) error {
+	cause = cmp.Or(cause, errSilent)
+	if r.reached.Load() {
+		return cause
+	}
+	address, _ := url.Parse(r.URL) // it is normal
+	return transport.WithProxyAdvice(cause, address)
 }
 
 var errSilent = errors.New("it does not answer")

@@ -99,7 +99,7 @@ func New(address, token string) (*Relay, error) {
 			if r.startedBy != "" && platform.ConnRefused(err) {
 				err = fmt.Errorf("%w; start it with %q", err, r.startedBy)
 			}
-			return conn, err
+			return conn, transport.WithProxyAdvice(err, u)
 		},
 	})
 	r.proxy = base.Proxy

@@ -38,6 +38,9 @@ func WithoutURL(err error) error {
 	return transport.WithSchemeAdvice(withAuthorityAdvice(err))
 }
 
+// KeepProxyAdvice is [transport.KeepProxyAdvice].
+func KeepProxyAdvice(short, full error) error { return transport.KeepProxyAdvice(short, full) }
+
 // MaxReports is how many problems of one kind are reported one by one.
 const MaxReports = 20
 

@@ -100,12 +100,12 @@ func requestTunnel(conn net.Conn, proxy *url.URL, target string) error {
 	if err != nil {
 		return fmt.Errorf("proxy: %w", err)
 	}
-	what := "CONNECT " + target + " through " + proxy.Host
+	what := "CONNECT " + target + " through " + proxy.Host + " (HTTP_PROXY, NO_PROXY)"
 	switch status := resp.StatusCode; {
 	case status/100 == 2:
 		return nil
 	case temporary(status) && status != http.StatusNotImplemented:
 		return fmt.Errorf("the proxy answers %s to %s", statusLine(status), what)
 	}
-	return &Refusal{Proxy: true, Status: resp.StatusCode, Text: what + " (HTTP_PROXY, NO_PROXY)"}
+	return &Refusal{Proxy: true, Status: resp.StatusCode, Text: what}
 }

@@ -44,12 +44,16 @@ func UseProxy(t *http.Transport) *http.Transport {
 func UseProxyForRelay(t *http.Transport) *http.Transport {
 	UseProxy(t)
 	t.Proxy = func(request *http.Request) (*url.URL, error) {
-		if request.URL.Scheme == "http" && os.Getenv(EnvPlainProxy) != "1" {
+		if forbidsProxy(request.URL) {
 			return nil, nil
 		}
 		return chooseProxy(request)
 	}
 	return t
+}
+
+func forbidsProxy(relay *url.URL) bool {
+	return relay.Scheme == "http" && os.Getenv(EnvPlainProxy) != "1"
 }
 
 // chooseProxy implements http.Transport.Proxy.
@@ -98,7 +102,7 @@ func namesSOCKS(variable string) bool {
 // the proxy's own words, which may repeat the user or the password.
 func checkTunnel(_ context.Context, _ *url.URL, _ *http.Request, response *http.Response) error {
 	if status := response.StatusCode; status != http.StatusOK {
-		return fmt.Errorf("the proxy answers %d %s", status, http.StatusText(status))
+		return advisedError{fmt.Errorf("the proxy answers %d %s", status, http.StatusText(status)), bypassAdvice}
 	}
 	return nil
 }

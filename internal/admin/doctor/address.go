@@ -34,7 +34,11 @@ func (d *doctor) checkAddress(ctx context.Context) finding {
 		return warn("connections go through the HTTP proxy "+quote(proxy),
 			"the checks include that proxy; to connect directly, unset HTTP_PROXY and HTTPS_PROXY, or set NO_PROXY")
 	}
-	return d.connectByName(ctx)
+	found := d.connectByName(ctx)
+	if advice := transport.ProxyAdvice(d.Relay.Base); advice != "" && d.dead != "" {
+		found.advice += "; " + advice
+	}
+	return found
 }
 
 // connectByName resolves the relay's name and connects to its addresses.

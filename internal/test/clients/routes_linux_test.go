@@ -171,6 +171,38 @@ func TestAnErrorNamesTheProxyWithoutItsPassword(t *testing.T) {
 	})
 }
 
+// Covers R4102.
+func TestAnErrorNamesTheVariableThatWouldMendIt(t *testing.T) {
+	names := regexp.MustCompile(`SLUICE_PLAIN_PROXY|NO_PROXY`)
+	forEachColumn(t, func(t *testing.T, team *team, uses []string) {
+		refusing := "http://" + team.startProxy(team.plain, "ann:another").address
+		closed := "http://127.0.0.1:" + testrelay.FixedPort(t)
+		f := func(want, address string, variables ...string) {
+			env := team.withProxies(address+":"+testrelay.FixedPort(t), variables...)
+			outputs := map[string]string{}
+			for _, use := range uses {
+				outputs[use], _ = team.reach(env, []string{use}, false)
+			}
+			if team.command == nil {
+				for _, line := range []string{"doctor", "tail --no-follow", "timeline s"} {
+					out, _ := process.Command(program, strings.Fields(line), team.environment(env...)...).CombinedOutput()
+					outputs[line] = string(out)
+				}
+			}
+			for use, output := range outputs {
+				if names.FindString(output) != want {
+					t.Errorf("%s, %s with %s: want %q in: %s", use, address, variables, want, output)
+				}
+			}
+		}
+		f("SLUICE_PLAIN_PROXY", nearPlain, "HTTP_PROXY="+refusing)
+		f("NO_PROXY", near, "HTTPS_PROXY="+refusing)
+		f("NO_PROXY", near, "HTTPS_PROXY="+closed)
+		f("", nearPlain, "HTTP_PROXY="+refusing, "NO_PROXY="+nearName)
+		f("", near, "HTTP_PROXY="+refusing)
+	})
+}
+
 // Covers R4830.
 func TestAnAddressWithoutASchemeIsPlainOnlyOnLoopback(t *testing.T) {
 	forEachColumn(t, func(t *testing.T, team *team, uses []string) {

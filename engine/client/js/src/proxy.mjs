@@ -38,8 +38,16 @@ const forbidsProxy = (relay) => relay.protocol === "http:" && variable("SLUICE_P
  */
 export function proxyFor(relay) {
 	if (!runtime) return undefined;
+	return forbidsProxy(relay) ? false : namedProxy(relay);
+}
+
+/** Reports whether only SLUICE_PLAIN_PROXY is missing for a way through a proxy. @param {URL} relay */
+export const skipsPlainProxy = (relay) => Boolean(runtime && forbidsProxy(relay) && setting("http_proxy") && namedProxy(relay));
+
+/** Is like proxyFor, but without R4453. @param {URL} relay */
+function namedProxy(relay) {
 	const { host, port } = endpointOf(relay);
-	if (forbidsProxy(relay) || isLocal(host) || isExempt(setting("no_proxy"), host, port)) return false;
+	if (isLocal(host) || isExempt(setting("no_proxy"), host, port)) return false;
 	const given = setting(relay.protocol === "https:" ? "https_proxy" : "http_proxy");
 	if (!given) return undefined;
 	// Unescaped, these characters would turn a part of the password into the host, or spoil the login.

@@ -64,9 +64,9 @@ export class Retry {
 		if (status >= 500 || status === 408 || status === 429) return undefined;
 		if (this.#relay.hasAnswered && !isRelays) return undefined; // a proxy has lost the relay
 		if (status === 401 || status === 403) return new Denial(message, code);
-		if (status < 400) throw new SluiceError("unreachable", `${this.#relay.unreachable()}: ${message}`);
+		if (status < 400) throw new SluiceError("unreachable", this.#relay.unreachable(message));
 		const isProxys = !isRelays && this.#relay.detour?.isUsed;
-		throw new SluiceError("refused", isProxys ? `${this.#relay.unreachable()}: ${message}` : message, status === 400 ? "invalid-filter" : code);
+		throw new SluiceError("refused", isProxys ? this.#relay.unreachable(message) : message, status === 400 ? "invalid-filter" : code);
 	}
 
 	/** @param {Denial} denial */
@@ -96,6 +96,6 @@ export class Retry {
 	/** Returns the error for a call that cannot wait any longer. */
 	failure(suffix = "") {
 		if (this.denial) return new SluiceError("unauthorized", this.cause + suffix, this.denial.code);
-		return new SluiceError("unreachable", `${this.#relay.unreachable()}: ${this.cause || "it does not answer"}${suffix}`);
+		return new SluiceError("unreachable", this.#relay.unreachable(this.cause || "it does not answer") + suffix);
 	}
 }

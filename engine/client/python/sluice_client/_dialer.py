@@ -54,9 +54,14 @@ def parse_proxy(text: str) -> Proxy:
 
 
 def proxy_for(scheme: str, host: str, port: int) -> Proxy | None:
-    """Returns the proxy that the environment names for a relay."""
+    """Returns the proxy through which a relay is reached."""
     if scheme == "http" and os.environ.get("SLUICE_PLAIN_PROXY") != "1":
         return None  # it would read the token (R4453)
+    return _named_proxy(scheme, host, port)
+
+
+def _named_proxy(scheme: str, host: str, port: int) -> Proxy | None:
+    """Returns the proxy that the environment names for an address."""
     variables = getproxies_environment()
     text = variables.get(scheme, "").strip()
     exceptions = variables.get("no", "").lower().replace(",", " ").split()
@@ -109,6 +114,14 @@ class Dialer:
         self.host = parts.hostname or ""
         self._port = parts.port or (443 if parts.scheme == "https" else 80)
         self.proxy = proxy_for(parts.scheme, self.host, self._port)
+        self.advice = ""  # how to take the other way (R4102)
+        if self.proxy:
+            self.advice = "to bypass the proxy, list the host in NO_PROXY"
+        elif _named_proxy(parts.scheme, self.host, self._port):
+            self.advice = (
+                "to reach a plain http relay through HTTP_PROXY, "
+                "set SLUICE_PLAIN_PROXY=1, which lets the proxy read the token"
+            )
 
     async def dial(self) -> socket.socket:
         """Returns a connection to the relay, without TLS yet."""

@@ -36,15 +36,15 @@ func plain(err error) string {
 	case errors.As(err, &closed):
 		return "the relay closed the connection"
 	case errors.As(err, &lookup) && lookup.IsNotFound:
-		return "cannot reach the relay: no such host"
+		return unreachable("no such host", err)
 	case errors.As(err, &lookup):
-		return "cannot reach the relay: its name cannot be looked up"
+		return unreachable("its name cannot be looked up", err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return errSilent.Error()
+		return client.KeepProxyAdvice(errSilent, err).Error()
 	case errors.As(err, &dial) && dial.Op == "dial" && dial.Timeout():
-		return "cannot reach the relay: no answer in time"
+		return unreachable("no answer in time", err)
 	case errors.As(err, &dial) && dial.Op == "dial" && errors.As(err, &errno):
-		return "cannot reach the relay: " + errno.Error()
+		return unreachable(errno.Error(), err)
 	case errors.Is(err, client.ErrEnded), errors.Is(err, net.ErrClosed), errors.As(err, &errno):
 		return "the connection was lost"
 	}
@@ -52,4 +52,9 @@ func plain(err error) string {
 		return "cannot reach the relay: " + request.Err.Error()
 	}
 	return err.Error()
+}
+
+// unreachable returns the words for a connection that err has prevented.
+func unreachable(why string, err error) string {
+	return "cannot reach the relay: " + client.KeepProxyAdvice(errors.New(why), err).Error()
 }

@@ -28,7 +28,7 @@ type unreachable struct{ err error }
 func (e unreachable) Error() string {
 	why := e.err
 	if call, ok := errors.AsType[*os.SyscallError](why); ok {
-		why = call.Err
+		why = client.KeepProxyAdvice(call.Err, why)
 	}
 	return "cannot reach the relay: " + client.Clean(why.Error())
 }

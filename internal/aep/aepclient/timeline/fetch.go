@@ -84,7 +84,7 @@ func requestError(ctx context.Context, err error) error {
 		return cause
 	}
 	if refused, ok := errors.AsType[*os.SyscallError](err); ok && refused.Syscall == "connect" {
-		return fmt.Errorf("%w: %w", ErrUnreachable, refused.Err)
+		return fmt.Errorf("%w: %w", ErrUnreachable, client.KeepProxyAdvice(refused.Err, err))
 	}
 	return client.WithoutURL(err)
 }
