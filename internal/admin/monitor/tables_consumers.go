@@ -37,6 +37,8 @@ type listedConsumer struct {
 	loop int
 }
 
+func (c listedConsumer) waitsInRelay() bool { return c.CatchingUp || c.LagEvents+c.QueuedBytes > 0 }
+
 func (m *Monitor) fillConsumers(ctx context.Context, t *adminapi.Table, fleet string) error {
 	list, missing := m.askSlowest(ctx, fleet)
 	slices.SortFunc(list, func(a, b listedConsumer) int {
@@ -47,7 +49,7 @@ func (m *Monitor) fillConsumers(ctx context.Context, t *adminapi.Table, fleet st
 		t.Note = fmt.Sprintf("Incomplete: %d of %d event loops did not answer.", missing, len(m.Workers))
 	case len(list) == 0:
 		t.Note = "No consumer is connected."
-	case !list[0].CatchingUp && list[0].LagEvents+list[0].QueuedBytes == 0:
+	case !slices.ContainsFunc(list, listedConsumer.waitsInRelay):
 		t.Note = "No events are waiting in the relay."
 	}
 	for _, c := range list[:min(len(list), report.TopRows)] {

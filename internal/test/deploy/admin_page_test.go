@@ -50,5 +50,7 @@ func TestBrowserAdminPage(t *testing.T) {
 	]`)
 	run("filtersHaveNoInternalKeys", fleets)
 	run("stalledReplaySaysSo", fleets, "SLUICE_SEND_BUFFER=16KiB", "SLUICE_HISTORY=64MiB")
+	run("stalledConsumerComesBeforeReplays", fleets, "SLUICE_SEND_BUFFER=16KiB", "SLUICE_HISTORY=64MiB", "SLUICE_LOOPS=1")
+	run("resultGoesWithTheAccess", fleets)
 	run("firstTileFollowsTheConnection")
 }

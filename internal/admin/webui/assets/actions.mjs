@@ -5,14 +5,24 @@ import { find, renderList, setText } from "./dom.mjs";
 
 /** @import {Action} from "./api.mjs" */
 
-export const dialog = /** @type {HTMLDialogElement} */ (find("#confirm"));
+const dialog = /** @type {HTMLDialogElement} */ (find("#confirm"));
 const input = /** @type {HTMLInputElement} */ (find("#confirm-input"));
 const ok = /** @type {HTMLButtonElement} */ (find("#confirm-ok"));
 const cancel = find("#confirm-cancel");
 const resultTime = 15_000;
 
 let opened = 0; // counts dialogs, so that a late answer leaves a newer one alone
+let accesses = 0; // counts the ends of access, so that a late answer does not reach the next operator
 let resultTimer = 0;
+
+/** Removes what the operator's actions have shown, and ignores the answers that are still to come. */
+export function forgetActions() {
+	accesses++;
+	dialog.close();
+	showResult("");
+	setText(find("#confirm-text"), "");
+	setText(find("#confirm-error"), "");
+}
 
 /** @param {HTMLElement} parent @param {Action[]} [actions] */
 export function showActions(parent, actions = []) {
@@ -53,14 +63,17 @@ function showProgress(action, running, error = "") {
 /** @param {Action} action */
 async function run(action) {
 	const id = opened;
+	const access = accesses;
 	const stillOpen = () => dialog.open && id === opened;
 	showProgress(action, true);
 	try {
 		/** @type {{message: string}} */
 		const result = await request(`actions/${action.name}`, { target: action.input ? input.value.trim() : (action.target ?? "") });
+		if (access !== accesses) return;
 		if (stillOpen()) dialog.close();
 		showResult(result.message);
 	} catch (error) {
+		if (access !== accesses) return;
 		const { message } = /** @type {Error} */ (error);
 		if (!stillOpen()) return showResult(`${action.label}: ${message}`);
 		showProgress(action, false, message);

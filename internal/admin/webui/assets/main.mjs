@@ -1,6 +1,6 @@
 // Polls the relay while the page is visible, and shows the state of the connection.
 
-import { dialog } from "./actions.mjs";
+import { forgetActions } from "./actions.mjs";
 import { Failure, request, setToken, token } from "./api.mjs";
 import { readCredential } from "./credential.mjs";
 import { find, keepPlace, setText } from "./dom.mjs";
@@ -89,7 +89,7 @@ function lock(reason) {
 	refreshed = 0;
 	showTimeline(hour);
 	showTables([]);
-	dialog.close();
+	forgetActions();
 	find("#main").hidden = true;
 	setText(find("#about"), "");
 	setState("locked");

@@ -290,6 +290,73 @@ async function stalledReplaySaysSo() {
 	for (const stream of [live, ...replays]) stream.destroy();
 }
 
+async function stalledConsumerComesBeforeReplays() {
+	const large = { capture: "full", data: { text: "x".repeat(200_000) } };
+	await signIn("secret-blue");
+	log("signed in");
+	for (let i = 0; i < 60; i++) await publish(large, "secret-blue");
+	const filter = '{"session":["sleepy"]}';
+	const stalled = await openStream(`/stream?capture=full&filter=${encodeURIComponent(filter)}`, "secret-blue");
+	for (let i = 0; i < 4; i++) await publish({ ...large, session: "sleepy" }, "secret-blue");
+	const replays = await Promise.all(Array.from({ length: 24 }, () => openStream("/stream?cursor=start&capture=full", "secret-blue")));
+	const reading = setInterval(() => replays.forEach((replay) => replay.read()), 500);
+	log("24 consumers replay");
+	await until(async () => (await consumers.filter({ hasText: "replaying" }).count()) >= 19);
+	await consumers.first().filter({ hasText: "sleepy" }).waitFor();
+	const lags = await consumers.locator("[data-column=lag]").allTextContents();
+	assert.notEqual(lags[0], "replaying");
+	assert.deepEqual(lags.slice(1), Array(19).fill("replaying"));
+
+	log("the stalled consumer is first");
+	stalled.resume();
+	await consumers.filter({ hasText: "sleepy" }).waitFor({ state: "detached" });
+	clearInterval(reading);
+	for (const stream of [stalled, ...replays]) stream.destroy();
+}
+
+async function resultGoesWithTheAccess() {
+	const disconnect = async () => {
+		await openStream("/stream", "secret-blue").then((stream) => stream.resume().on("error", () => {}));
+		await consumers.locator("[data-action=disconnect]").click();
+		await page.click("#confirm-ok");
+	};
+	/** @param {number} status @param {string} state */
+	const failPolls = async (status, state) => {
+		await page.route("**/api/viewer", (route) => route.fulfill({ status }));
+		await awaitState(state);
+		await page.unroute("**/api/viewer");
+	};
+	const changeOperator = async () => {
+		await failPolls(401, "locked");
+		assert.doesNotMatch(await page.textContent("body") ?? "", /127\.0\.0\.1/);
+		await page.fill("#token", "secret-blue");
+		await page.press("#token", "Enter");
+		await awaitState("live");
+	};
+	// The result's own timer must not be what removes it.
+	await page.addInitScript(() => {
+		const later = window.setTimeout;
+		Object.assign(window, { setTimeout: (/** @type {() => void} */ run, delay = 0) => (delay === 15_000 ? 0 : later(run, delay)) });
+	});
+	await signIn("secret-blue");
+	await disconnect();
+	await page.locator("#result", { hasText: "Disconnected 127.0.0.1" }).waitFor();
+	await failPolls(502, "stale");
+	assert.match(await page.textContent("#result") ?? "", /Disconnected/, "an outage removes the result");
+	await changeOperator();
+
+	const held = Promise.withResolvers();
+	await page.route("**/api/actions/*", held.resolve);
+	await disconnect();
+	const route = await held.promise;
+	await changeOperator();
+	const answered = page.waitForEvent("requestfinished", (request) => request.method() === "POST");
+	await route.continue();
+	await answered;
+	await nextPoll();
+	assert.equal(await page.textContent("#result"), "", "a late result reaches the next operator");
+}
+
 async function firstTileFollowsTheConnection() {
 	const tile = page.locator("#health li").first();
 	const shown = async () => [await tile.locator("strong").textContent(), await tile.evaluate((e) => e.classList.contains("warn"))];
@@ -313,7 +380,7 @@ async function firstTileFollowsTheConnection() {
 /** @type {Record<string, () => Promise<void>>} */
 const scenarios = {
 	plotsMove, stalledConsumerIsEnded, namesStayTextAndFit, storesAreListedAndCompacted, hostIsBannedAndConnected, foreignPageIsRefused, tokenForm,
-	filtersHaveNoInternalKeys, stalledReplaySaysSo, firstTileFollowsTheConnection,
+	filtersHaveNoInternalKeys, stalledReplaySaysSo, stalledConsumerComesBeforeReplays, resultGoesWithTheAccess, firstTileFollowsTheConnection,
 };
 await scenarios[scenario]();
 assert.deepEqual(problems, []);
