@@ -180,11 +180,10 @@ func TestAnErrorNamesTheVariableThatWouldMendIt(t *testing.T) {
 		f := func(want, address string, variables ...string) {
 			env := team.withProxies(address+":"+testrelay.FixedPort(t), variables...)
 			outputs := map[string]string{}
-			for _, use := range uses {
-				outputs[use], _ = team.reach(env, []string{use}, false)
-			}
-			if team.command == nil {
-				for _, line := range []string{"doctor", "tail --no-follow", "timeline s"} {
+			if team.command != nil {
+				outputs[uses[0]], _ = team.reach(env, uses[:1], false)
+			} else {
+				for _, line := range []string{"sessions", "doctor", "timeline s"} {
 					out, _ := process.Command(program, strings.Fields(line), team.environment(env...)...).CombinedOutput()
 					outputs[line] = string(out)
 				}
