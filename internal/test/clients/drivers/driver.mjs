@@ -119,7 +119,7 @@ const operations = {
 	follow({ filter, cursor, last, fleet, delay, transport, compress, show_fleet: showFleet }) {
 		following.abort();
 		following = new AbortController();
-		items = client.follow({ filter, cursor, last, delay, transport, compress, showFleet, ...(fleet && { fleet }), signal: following.signal });
+		items = /** @type {any} */ (client.follow({ filter, cursor, last, delay, transport, compress, showFleet, ...(fleet && { fleet }), signal: following.signal }));
 	},
 	watch({ filter, transport }) {
 		following.abort();
