@@ -16,7 +16,8 @@ let queued = 0;
  */
 function run(payload, timeout) {
   return new Promise((resolve) => {
-    const child = execFile("sluice", ["adapter", "hook", "opencode"], { timeout }, (error, reply) => resolve(error ? "" : reply));
+    const env = { ...process.env, GODEBUG: "" }; // a setting that Go has removed would stop the program
+    const child = execFile("sluice", ["adapter", "hook", "opencode"], { env, timeout }, (error, reply) => resolve(error ? "" : reply));
     child.stdin?.on("error", () => resolve("")).end(payload);
   });
 }

@@ -51,7 +51,7 @@ func (t *Target) Install(stateDir string, endpoint Endpoint) (*Change, error) {
 	return t.plan(stateDir, func(c *Change, e editor) error {
 		err := e.install(endpoint)
 		c.after, c.Notes = e.text, append(t.versionNotes(endpoint), t.notes(e.document)...)
-		c.byHand = func() string { return t.byHand(endpoint) }
+		c.byHand = func() string { return e.byHand(endpoint) }
 		var labels []string
 		for _, hook := range t.Tool.Hooks {
 			if endpoint.gets(hook) {
@@ -73,12 +73,18 @@ func (t *Target) Uninstall(stateDir string) (*Change, error) {
 	})
 }
 
-// byHand returns the entries as a settings file of their own. It leaves out the
+// byHand returns the installed entries as a settings file of their own. It leaves out the
 // user's settings, which may include secrets.
-func (t *Target) byHand(endpoint Endpoint) string {
+func (e editor) byHand(endpoint Endpoint) string {
 	d, _ := parse("{}\n")
-	_ = editor{d, t, &memo{Empty: map[string]string{}}}.install(endpoint) // nothing in an empty file conflicts
-	return fmt.Sprintf("Merge this into %s, or into what generates it, in place of any earlier Sluice hooks:\n\n%s\n", t.Path, d.text)
+	blank := editor{d, e.target, &memo{Empty: map[string]string{}}}
+	for _, hook := range e.target.Tool.Hooks {
+		if entries := e.entriesFor(hook); endpoint.gets(hook) && len(entries) > 0 {
+			h := e.target.handler(hook, endpoint, commandOf(entries[0]))
+			_ = blank.addHandler(hook, h) // nothing in an empty file conflicts
+		}
+	}
+	return fmt.Sprintf("Merge this into %s, or into what generates it, in place of any earlier Sluice hooks:\n\n%s\n", e.target.Path, d.text)
 }
 
 func removeByHand() string { return `Remove the entries that the diff marks with "-".` + "\n" }

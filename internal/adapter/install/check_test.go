@@ -143,7 +143,7 @@ func TestSettingsThatTurnHooksOff(t *testing.T) {
 	f("codex", "", "~/.codex/config.toml", "features = [")
 	f("codex", "allow_managed_hooks_only", "SYSTEM/requirements.toml", "allow_managed_hooks_only = true")
 	f("gemini-cli", "hooksConfig.enabled", "~/.gemini/settings.json", `{"hooksConfig": {"enabled": false}} // why`)
-	f("gemini-cli", "(SessionStart)", "~/.gemini/settings.json", `{"hooksConfig": {"disabled": [{}, "sluice adapter hook gemini-cli --may-wait 10s"]}}`)
+	f("gemini-cli", "(SessionStart)", "~/.gemini/settings.json", `{"hooksConfig": {"disabled": [{}, "GODEBUG= sluice adapter hook gemini-cli --may-wait 10s"]}}`)
 	f("qwen-code", "disableAllHooks", "SYSTEM/settings.json", off, "~/.qwen/settings.json", on)
 	f("vscode", "chat.useHooks", "PROJECT/.vscode/settings.json", `{"chat.useHooks": false}`)
 	f("claude-code", "has comments", "PROJECT/.claude/settings.local.json", "{} // why")

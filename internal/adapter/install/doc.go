@@ -6,8 +6,8 @@
 //
 // The file is edited as text, so comments, order, indentation and line endings
 // survive. Our entries are recognised by their content: a command that only
-// runs "adapter hook TOOL", perhaps after a test for the program,
-// or a URL that ends in "?via=sluice", as earlier
+// runs "adapter hook TOOL", perhaps after testing for the program and clearing
+// GODEBUG, or a URL that ends in "?via=sluice", as earlier
 // versions wrote. They are appended, and later updated in place, so other hooks
 // keep their positions. All new entries are commands, which hold no key.
 //

@@ -52,18 +52,16 @@ func handlers(event node) (list []node) {
 	return list
 }
 
-// install gives each hook that the tool's version has its handler. An optional hook
-// that the user added changes only if it is an HTTP hook, which holds a key.
+// install gives each hook that the tool's version has its handler.
 func (e editor) install(endpoint Endpoint) (err error) {
 	for _, hook := range e.target.Tool.Hooks {
-		h := e.target.handler(hook, endpoint)
 		switch {
 		case hook.Optional:
-			err = e.update(hook, h, func(old handler) bool { return old.Command == "" })
+			err = e.update(hook, endpoint)
 		case !endpoint.gets(hook):
 			err = e.removeAll(func() []node { return e.entriesFor(hook) })
 		default:
-			err = e.set(hook, h)
+			err = e.set(hook, endpoint)
 		}
 		if err != nil {
 			return err
@@ -73,24 +71,34 @@ func (e editor) install(endpoint Endpoint) (err error) {
 }
 
 // set updates our handlers of a hook, or adds one.
-func (e editor) set(hook hooks.Hook, h handler) error {
+func (e editor) set(hook hooks.Hook, endpoint Endpoint) error {
+	if len(e.entriesFor(hook)) == 0 {
+		return e.addHandler(hook, e.target.handler(hook, endpoint, ""))
+	}
+	if _, err := e.eventList(hook.Name); err != nil {
+		return err
+	}
+	return e.update(hook, endpoint)
+}
+
+func (e editor) addHandler(hook hooks.Hook, h handler) error {
 	list, err := e.eventList(hook.Name)
 	switch {
 	case err != nil:
 		return err
-	case len(e.entriesFor(hook)) > 0:
-		return e.update(hook, h, func(old handler) bool { return old != h })
 	case e.target.Tool.Layout.Flat:
 		return e.add(list, "", h)
 	}
 	return e.add(list, "", map[string][]handler{"hooks": {h}})
 }
 
-// update replaces our outdated handlers of a hook with h.
-func (e editor) update(hook hooks.Hook, h handler, outdated func(handler) bool) error {
+// update replaces our outdated handlers of a hook. An optional hook that the user
+// added changes only if it is an HTTP hook, which holds a key.
+func (e editor) update(hook hooks.Hook, endpoint Endpoint) error {
 	for i := range len(e.entriesFor(hook)) {
 		n, old := e.entriesFor(hook)[i], handler{} // an edit invalidates nodes
-		if n.decode(&old) == nil && !outdated(old) {
+		h := e.target.handler(hook, endpoint, commandOf(n))
+		if n.decode(&old) == nil && (old == h || (hook.Optional && old.Command != "")) {
 			continue
 		}
 		if err := e.replace(n, format(h)); err != nil {

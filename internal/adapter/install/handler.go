@@ -53,8 +53,10 @@ type handler struct {
 }
 
 // handler returns a hook's entry. Its command repeats the timeout, so that the
-// adapter lets go before the tool gives up.
-func (t *Target) handler(hook hooks.Hook, e Endpoint) handler {
+// adapter lets go before the tool gives up. The entry replaces the command old, or
+// is new if that is "". An old command that inherits GODEBUG goes on doing so,
+// because Codex does not run a hook that has changed (R2023).
+func (t *Target) handler(hook hooks.Hook, e Endpoint, old string) handler {
 	timeout := hookTimeout
 	switch {
 	case hook.MayWait > 0:
@@ -71,16 +73,20 @@ func (t *Target) handler(hook hooks.Hook, e Endpoint) handler {
 	if hook.Words {
 		words = append(words, wordsFlag)
 	}
+	_, cleared := cutClearing(old)
 	s := t.shell()
+	s.keepsGODEBUG = old != "" && !cleared
 	h := handler{
-		Type: "command", Command: s.line(words...),
+		Type: "command", Command: s.hookLine(words...),
 		Timeout: int64(timeout.Seconds()), StatusMessage: hook.StatusMessage, AsyncRewake: hook.Rewakes,
 	}
 	switch {
 	case t.readByCopilot():
 		h.Command = s.guardedLine(words...)
 		if t.windows && !s.powerShell {
-			h.PowerShell = shell{powerShell: true, windows: true}.guardedLine(words...)
+			forCopilot := s
+			forCopilot.powerShell = true
+			h.PowerShell = forCopilot.guardedLine(words...)
 		}
 	case s.powerShell && hook.Rewakes:
 		h.Command += passExitCode

@@ -118,11 +118,11 @@ func FuzzRoundTrip(f *testing.F) {
 
 func TestEachToolGetsItsFormatAndNothingIsLeft(t *testing.T) {
 	for tool, want := range map[string]string{
-		"claude-code": `"SessionEnd":[{"hooks":[{"type":"command","command":"test -x sluice || exit 0; exec sluice adapter hook claude-code --may-wait 3s","timeout":3}]}]`,
-		"codex":       `"SessionStart":[{"hooks":[{"type":"command","command":"sluice adapter hook codex --may-wait 10s","timeout":10}]}]`,
-		"gemini-cli":  `"AfterTool":[{"hooks":[{"type":"command","command":"sluice adapter hook gemini-cli --may-wait 3s","timeout":3000}]}]`,
-		"qwen-code":   `"PermissionRequest":[{"hooks":[{"type":"command","command":"sluice adapter hook qwen-code --may-wait 1m","timeout":60000`,
-		"vscode":      `"Stop":[{"type":"command","command":"test -x sluice || exit 0; exec sluice adapter hook vscode --may-wait 3s","timeout":3}]`,
+		"claude-code": `"SessionEnd":[{"hooks":[{"type":"command","command":"export GODEBUG=; test -x sluice || exit 0; exec sluice adapter hook claude-code --may-wait 3s","timeout":3}]}]`,
+		"codex":       `"SessionStart":[{"hooks":[{"type":"command","command":"GODEBUG= sluice adapter hook codex --may-wait 10s","timeout":10}]}]`,
+		"gemini-cli":  `"AfterTool":[{"hooks":[{"type":"command","command":"GODEBUG= sluice adapter hook gemini-cli --may-wait 3s","timeout":3000}]}]`,
+		"qwen-code":   `"PermissionRequest":[{"hooks":[{"type":"command","command":"GODEBUG= sluice adapter hook qwen-code --may-wait 1m","timeout":60000`,
+		"vscode":      `"Stop":[{"type":"command","command":"export GODEBUG=; test -x sluice || exit 0; exec sluice adapter hook vscode --may-wait 3s","timeout":3}]`,
 	} {
 		t.Run(tool, func(t *testing.T) {
 			r := newRig(t, tool)

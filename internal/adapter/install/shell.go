@@ -12,6 +12,8 @@ import (
 type shell struct {
 	powerShell bool // otherwise a POSIX shell
 	windows    bool // paths have backslashes
+
+	keepsGODEBUG bool // a hook inherits the variable
 }
 
 // shell returns the shell that the tool runs its hooks with.
@@ -72,21 +74,57 @@ func (s shell) quote(word string) string {
 	return "'" + strings.ReplaceAll(word, `'`, `'\''`) + "'"
 }
 
-// guardedLine is like line, but exits with 0 if the program is missing. Otherwise
+// These run a program without the user's GODEBUG. If that has a setting which Go has
+// removed, the runtime exits with 2 before main, and tools take 2 for a refusal.
+// PowerShell's has no "$", which Gemini CLI and Qwen Code expand in their settings.
+const (
+	clearInPOSIX      = "GODEBUG= "
+	clearBeforeExec   = "export GODEBUG=; " // fish ignores an assignment in front of exec
+	clearInPowerShell = "Remove-Item Env:GODEBUG -ErrorAction Ignore; "
+)
+
+// clearing returns the start of a hook's command line, given the one for a POSIX shell.
+func (s shell) clearing(posix string) string {
+	switch {
+	case s.keepsGODEBUG:
+		return ""
+	case s.powerShell:
+		return clearInPowerShell
+	}
+	return posix
+}
+
+// hookLine returns the command line of a hook that runs words.
+func (s shell) hookLine(words ...string) string { return s.clearing(clearInPOSIX) + s.line(words...) }
+
+// guardedLine is like hookLine, but exits with 0 if the program is missing. Otherwise
 // the exit code is the program's (R2021).
 func (s shell) guardedLine(words ...string) string {
+	start := s.clearing(clearBeforeExec)
 	program := strings.TrimPrefix(s.line(words[0]), "& ")
 	if s.powerShell {
-		return "if (-not (Test-Path -LiteralPath " + program + ")) { exit 0 }; " + s.line(words...) + passExitCode
+		return start + "if (-not (Test-Path -LiteralPath " + program + ")) { exit 0 }; " + s.line(words...) + passExitCode
 	}
-	return "test -x " + program + " || exit 0; exec " + s.line(words...)
+	return start + "test -x " + program + " || exit 0; exec " + s.line(words...)
 }
 
 // wordPattern matches one word of either shell.
 const wordPattern = `('[^']*'|"[^"]*"|\\.|[^\s'";&|<>])+`
 
-// unguarded returns a command line without what guardedLine adds.
+// cutClearing returns a command line without the start that clears GODEBUG, and
+// reports whether it had one.
+func cutClearing(command string) (rest string, found bool) {
+	for _, start := range []string{clearInPOSIX, clearBeforeExec, clearInPowerShell} {
+		if rest, found = strings.CutPrefix(command, start); found {
+			break
+		}
+	}
+	return rest, found
+}
+
+// unguarded returns a command line without what hookLine and guardedLine add.
 func unguarded(command string) string {
+	command, _ = cutClearing(command)
 	if !strings.Contains(command, "exit") {
 		return command // saves compiling the pattern
 	}

@@ -65,7 +65,7 @@ func TestClaudeCodeOnWindowsGetsItsShell(t *testing.T) {
 		args       = " adapter hook claude-code --may-wait 3s"
 		bash       = `'C:/Jo'\''s/sluice.exe'`
 		powerShell = `'C:/Jo''s/sluice.exe'`
-		guarded    = "if (-not (Test-Path -LiteralPath " + powerShell + ")) { exit 0 }; & " + powerShell + args + "; exit $LASTEXITCODE"
+		guarded    = clearInPowerShell + "if (-not (Test-Path -LiteralPath " + powerShell + ")) { exit 0 }; & " + powerShell + args + "; exit $LASTEXITCODE"
 	)
 	f := func(r *rig, gitBash bool, want handler) {
 		t.Helper()
@@ -79,13 +79,13 @@ func TestClaudeCodeOnWindowsGetsItsShell(t *testing.T) {
 		}
 	}
 	user, project := newUserRig(t, "claude-code"), newRig(t, "claude-code")
-	f(user, true, handler{Command: bash + args})
-	f(project, true, handler{Command: "test -x " + bash + " || exit 0; exec " + bash + args, PowerShell: guarded})
+	f(user, true, handler{Command: "GODEBUG= " + bash + args})
+	f(project, true, handler{Command: "export GODEBUG=; test -x " + bash + " || exit 0; exec " + bash + args, PowerShell: guarded})
 	for _, r := range []*rig{user, project} {
 		r.target.lacksGitBash = true
 		r.wantWarning("written for Git Bash")
 	}
-	f(user, false, handler{Command: "& " + powerShell + args, Shell: "powershell"})
+	f(user, false, handler{Command: clearInPowerShell + "& " + powerShell + args, Shell: "powershell"})
 	f(project, false, handler{Command: guarded, Shell: "powershell"})
 	for _, r := range []*rig{user, project} {
 		r.uninstall()

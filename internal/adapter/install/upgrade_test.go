@@ -54,7 +54,7 @@ func TestRowsDecideTheEntries(t *testing.T) {
 		{Name: "New", Since: "2.1.358"},
 	}}
 	entry := func(wait string, seconds int64, message string, rewake bool) []handler {
-		return []handler{{"command", "test -x s || exit 0; exec s adapter hook claude-code --may-wait " + wait, "", seconds, message, rewake, ""}}
+		return []handler{{"command", "export GODEBUG=; test -x s || exit 0; exec s adapter hook claude-code --may-wait " + wait, "", seconds, message, rewake, ""}}
 	}
 	f := func(version string, say bool, event string, want []handler, note string) {
 		t.Helper()
