@@ -2,6 +2,7 @@ package hooks
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -15,7 +16,8 @@ type openCall struct {
 	key        string // what its end is recognized by
 	topic      string // what its permission request is recognized by
 	tool       string
-	dir        string // where it works, if that is not the session's folder
+	command    [sha256.Size]byte // the digest of its command, which a retry must repeat
+	dir        string            // where it works, if that is not the session's folder
 	event, run string
 	started    time.Time
 	subagent   string
@@ -50,6 +52,9 @@ func (c *call) emitTool(eventType string, data object) *Draft {
 
 func (c *call) remember(key, topic string, d *Draft) {
 	open := openCall{key: key, topic: topic, tool: d.Subject, dir: c.otherDir(), event: d.ID, run: d.Run, started: c.now, subagent: c.subagent()}
+	if c.mapper.tool.can.daemon {
+		open.command = sha256.Sum256([]byte(c.child("tool_input").text("command")))
+	}
 	c.session.calls = appendBounded(c.session.calls, open, maxOpenCalls)
 }
 

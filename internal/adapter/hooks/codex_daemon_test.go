@@ -92,6 +92,34 @@ func TestRequestThatGrantsMoreIsLeftToTheWindow(t *testing.T) {
 	r.expect(r.request(commandApproval, "a", pushCommand, `"threadId":"unknown"`), "")
 }
 
+// Covers R2072.
+func TestRetryIsAnsweredOnlyForTheOpenCallsCommand(t *testing.T) {
+	const script = `make && echo "<é>"`
+	f := func(item, command string, want bool, more ...string) {
+		t.Helper()
+		r := newDaemonRig(t)
+		r.call("ended", script)
+		r.hook("PostToolUse", `"tool_name":"Bash","tool_use_id":"ended"`)
+		r.call("other", "ls")
+		r.call("a", script)
+		asked := r.request(commandApproval, item, append(more, `"approvalId":"x"`, fmt.Sprintf(`"command":%q`, command))...)
+		r.expect(asked, "attention.requested")
+		replies := r.answer(asked.Events[0].ID, `{"option":"allow"}`).Replies
+		if got := len(replies) == 1 && decode[Decision](t, replies[0].Body).Accept; got != want {
+			t.Errorf("%s, %s, %s: allowed is %t", item, command, more, got)
+		}
+	}
+	const line = "/bin/bash -lc '" + script + "'"
+	f("a", line, true)
+	f("a", "/usr/bin/make", false)
+	f("a", "/tmp/bash -lc '"+script+"'", false)
+	f("other", line, false)
+	f("ended", line, false)
+	f("a", line, false, `"kind":"writeStdin"`)
+	f("a", line, false, `"additionalPermissions":{}`)
+	f("a", line, false, `"networkApprovalContext":{"host":"example.com"}`)
+}
+
 // R2072, R2560
 func TestHookThatGrantsMoreIsLeftToTheWindow(t *testing.T) {
 	for members, extra := range map[string]Extra{

@@ -2,6 +2,7 @@ package hooks
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -155,13 +156,13 @@ func (m *Mapper) daemonRequest(method string, text []byte, now time.Time) (Resul
 		return c.result, nil // the interrupt closes the dialog
 	}
 	c.payload["turn_id"] = request["turnId"]
-	c.showOnly = !c.describeRequest(method, request) || grantsMore(request)
 	c.requestTopic = topicOfRequest(request)
 
 	var started openCall
 	if i := slices.IndexFunc(s.calls, func(open openCall) bool { return open.key == item }); i >= 0 {
 		started = s.calls[i]
 	}
+	c.showOnly = !c.describeRequest(method, request) || grantsMore(request, started)
 	// The call may have a question from a hook, or from before a restart.
 	var earlier []*question
 	for _, q := range s.Questions {
@@ -207,9 +208,14 @@ func (c *call) describeRequest(method string, request payload) bool {
 }
 
 // grantsMore reports whether accepting a request grants something other than the
-// call that it shows.
-func grantsMore(request payload) bool {
-	other := []string{"approvalId", "networkApprovalContext", "additionalPermissions", "grantRoot"}
+// call that it shows. A request has an approvalId if it retries the started call
+// outside the sandbox, but also if it is for a program which that call runs.
+func grantsMore(request payload, started openCall) bool {
+	command := withoutShell(request.text("command"))
+	if request.content("approvalId") != nil && sha256.Sum256([]byte(command)) != started.command {
+		return true
+	}
+	other := []string{"networkApprovalContext", "additionalPermissions", "grantRoot"}
 	return cmp.Or(request.text("kind"), "command") != "command" ||
 		slices.ContainsFunc(other, func(key string) bool { return request.content(key) != nil })
 }

@@ -93,6 +93,36 @@ func TestCodexGrantsMoreOnlyInItsWindow(t *testing.T) {
 	}, agenttest.Codex)
 }
 
+// Covers R2072.
+func TestCodexRetriesOutsideItsSandbox(t *testing.T) {
+	agenttest.Run(t, func(w *agenttest.World) {
+		const settings = `sandbox_mode = "read-only"
+approval_policy = {granular = {sandbox_approval = true, rules = true, mcp_elicitations = true}}
+`
+		w.Write(".codex/config.toml", settings+w.Read(".codex/config.toml"))
+		w.Install(agenttest.Codex)
+		win := w.Window(agenttest.Codex, "shop")
+		win.AwaitFinished(win.Play())
+		s := w.NextSession()
+		s.AwaitEvent("run.finished")
+		w.Await("the daemon in the status", func() bool {
+			return strings.Contains(w.Sluice("adapter", "status"), "through the daemon: "+s.ID)
+		})
+		asked := func() bool { return len(s.Events("attention.requested")) > 0 }
+		for runs := 1; !asked(); runs++ {
+			if runs > 10 {
+				w.Skip("Codex retries only a command that fails within 150 ms, and this machine is too busy for that")
+			}
+			win.Play(scriptmodel.Use("exec_command", arguments{"cmd": `true && touch ~/"it's retried"`, "login": false}))
+			w.Await("a question or the run's end", func() bool { return asked() || len(s.Events("run.finished")) > runs })
+		}
+		if q := s.Answer("--option", "allow"); !strings.Contains(q.JSON, "outside the sandbox") {
+			w.Errorf("the question is %s", q.JSON)
+		}
+		w.AwaitFile("it's retried")
+	}, agenttest.Codex)
+}
+
 // R2561, R2562
 func TestCodexHidesTheArgumentsOfACall(t *testing.T) {
 	agenttest.Run(t, func(w *agenttest.World) {
