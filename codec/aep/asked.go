@@ -4,73 +4,238 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/exactjson"
 )
 
-// ErrQuestionDiffers means that an answer's MemberDigests do not show that it is
-// for the question that was asked.
-var ErrQuestionDiffers = errors.New("the answer is not for the question that the agent asked")
+// The errors of [Asked.Check] that have an AttrReason; see [RejectionOf].
+var (
+	// ErrNotAsked means that the sender is not among Asked.From. Their names follow its text.
+	ErrNotAsked = errors.New("the question is only for")
+	// ErrQuestionDiffers means that an answer's MemberDigests do not show that it is
+	// for the question that was asked.
+	ErrQuestionDiffers = errors.New("the answer is not for the question that the agent asked")
+	// ErrDigestMissing means that an answer has no MemberDigests, so nothing shows which
+	// text its sender has read.
+	ErrDigestMissing = errors.New(`the answer has no digest of its question; answer on Sluice's board or with "sluice control respond"`)
+	// ErrTextWithheld means that the sender's ceiling has kept the question's text from her.
+	ErrTextWithheld = errors.New("your capture ceiling hides the question's text; " +
+		"you need a higher ceiling, or the asker must publish at a lower capture level")
+)
 
-// ErrDigestMissing means that an answer has no MemberDigests, so nothing shows which
-// text its sender has read.
-var ErrDigestMissing = errors.New(`the answer has no digest of its question; answer on Sluice's board or with "sluice control respond"`)
+// ErrAllowWithText rejects a yes that comes with a text. The text may be a condition,
+// such as "only 80", which nothing would enforce (R4965).
+var ErrAllowWithText = errors.New("an Allow takes no text; allow without one, or deny and say what to change")
 
-// Asked holds the digests that an answer to one question may have. The zero
-// value, like that of a question without data, matches none. Any goroutine.
-type Asked struct {
-	published, lowered string
-	level              Level // of the published event
+// RejectionOf returns the data.reason and the AttrReason, which may be empty, of the
+// control.rejected for an error of [Asked.Check].
+func RejectionOf(err error) (reason, attribute string) {
+	switch {
+	case errors.Is(err, ErrNotAsked):
+		return "unauthorized", ReasonNotAsked
+	case errors.Is(err, ErrQuestionDiffers):
+		return "invalid", ReasonQuestionDiffers
+	case errors.Is(err, ErrDigestMissing):
+		return "invalid", ReasonDigestMissing
+	case errors.Is(err, ErrTextWithheld):
+		return "invalid", ReasonTextWithheld
+	}
+	return "invalid", ""
 }
 
-// AskedIn returns the digests of an attention.requested, given as it was
-// published: that of its data, and that of its data at level metadata (R244).
-// The text is borrowed until return.
-func AskedIn(event []byte) (a Asked) {
+const (
+	optionAllow = "allow"
+	optionDeny  = "deny"
+	// maxVersions bounds the forms of a repeated question that an answer may be for.
+	maxVersions = 8
+)
+
+// Asked is a question, as far as it decides which answers count. No digest matches it
+// until [Asked.Published] is called.
+type Asked struct {
+	Kind    string   // data.kind
+	Options []string // the IDs of data.options; without any, all but a form take free text
+	// Refusal is the option that counts whatever its sender saw (R2541), or "". It need
+	// not be among Options, because readers offer "deny" for any question in conflict.
+	Refusal        string
+	From           []string // the only grants that may answer; empty for all
+	DigestOptional bool     // an answer may lack MemberDigests (R4810)
+
+	digests []string
+	level   Level
+}
+
+// Answer is the data.answer of a control.attention.respond.
+type Answer struct {
+	Option string                     `json:"option"`
+	Text   string                     `json:"text"`
+	Values map[string]json.RawMessage `json:"values"`
+}
+
+// Published records the attention.requested, which is borrowed until return. A repeat
+// differs only in its expires_at, so an answer to any of the latest versions counts.
+func (q *Asked) Published(event []byte) {
 	e, err := parseEvent(event)
 	if err != nil {
+		return
+	}
+	q.level = e.ContentLevel()
+	digest, err := DigestOf(memberOf(trimSpace(event), "data"))
+	if err != nil { // it has no data
+		return
+	}
+	q.digests = append(q.digests, digest)
+	q.digests = q.digests[max(0, len(q.digests)-maxVersions):]
+}
+
+// Check returns the answer in a control.attention.respond, or why it does not count. A text
+// that names an option comes back as that option. The caller checks a form's answer against its fields.
+//
+// The sender is the grant that the relay has named, or "". The ceiling is the sender's, if the
+// caller knows it. The one that the command states applies too. The command is borrowed until return.
+func (q *Asked) Check(command []byte, sender string, ceiling Ceiling) (Answer, error) {
+	if err := q.checkSender(sender); err != nil {
+		return Answer{}, err
+	}
+	var sent struct {
+		Data struct {
+			Answer  Answer          `json:"answer"`
+			Digests json.RawMessage `json:"sluicedigests"`
+			Ceiling json.RawMessage `json:"sluiceceiling"`
+		} `json:"data"`
+	}
+	err := exactjson.UnmarshalUnique(command, &sent)
+	if errors.Is(err, exactjson.ErrRepeated) {
+		return Answer{}, err
+	}
+	if err != nil {
+		return Answer{}, errors.New("data.answer must be an object, with strings as option and text, and an object as values")
+	}
+	a := sent.Data.Answer
+	a.Text = strings.TrimSpace(a.Text)
+	// A refusal is safe whatever its sender saw, and a forged text must not prevent it (R2541).
+	if q.refuses(a.Option) && len(a.Values) == 0 {
+		return a, nil
+	}
+	stated, err := statedCeiling(sent.Data.Ceiling)
+	if err != nil {
+		return Answer{}, err
+	}
+	isWithheld := q.isAbove(stated) || q.isAbove(ceiling)
+	if err := q.checkShown(sent.Data.Digests, isWithheld); err != nil {
+		return Answer{}, err
+	}
+	if q.Kind == "form" {
+		return a, nil
+	}
+	a = q.interpret(a)
+	if err := q.checkFit(a); err != nil {
+		return Answer{}, err
+	}
+	return a, nil
+}
+
+// checkSender compares names exactly. An adapter's grant is not its person's, because an agent can use it.
+func (q *Asked) checkSender(grant string) error {
+	people := strings.Join(q.From, " or ")
+	switch {
+	case len(q.From) == 0:
+		return nil
+	case grant == "":
+		return fmt.Errorf("%w %s, and the relay did not say who answered; upgrade the relay", ErrNotAsked, people)
+	case !slices.Contains(q.From, grant):
+		return fmt.Errorf("%w %s, and you answered as %s; you can still stop the session", ErrNotAsked, people, grant)
+	}
+	return nil
+}
+
+func (q *Asked) refuses(option string) bool { return option != "" && option == q.Refusal }
+
+// statedCeiling parses the raw value of MemberCeiling, which is empty if the member is absent.
+func statedCeiling(member []byte) (stated Ceiling, err error) {
+	if len(member) == 0 {
+		return stated, nil
+	}
+	var name string
+	_ = json.Unmarshal(member, &name) // another type is no level
+	limit, ok := ParseLevel(name)
+	if !ok {
+		return stated, fmt.Errorf("data.%s must be none, metadata, redacted or full", MemberCeiling)
+	}
+	return CeilingAt(limit), nil
+}
+
+func (q *Asked) isAbove(ceiling Ceiling) bool {
+	limit, isSet := ceiling.Level()
+	return isSet && limit < q.level
+}
+
+// checkShown fails unless the raw value of MemberDigests shows that the sender has read the
+// published text. For a reader who was not sent that text, another digest is no sign of a forgery.
+func (q *Asked) checkShown(member []byte, isWithheld bool) error {
+	var digests []string
+	isList := json.Unmarshal(member, &digests) == nil && len(digests) > 0 && len(digests) <= MaxDigests
+	isForeign := func(d string) bool { return !slices.Contains(q.digests, d) }
+	switch {
+	case isList && !slices.ContainsFunc(digests, isForeign):
+		return nil
+	case isWithheld:
+		return ErrTextWithheld
+	case len(member) == 0 && q.DigestOptional:
+		return nil
+	case len(member) == 0:
+		return ErrDigestMissing
+	case !isList:
+		return fmt.Errorf("%w: data.%s must be an array of 1 to %d digests", ErrQuestionDiffers, MemberDigests, MaxDigests)
+	}
+	return fmt.Errorf("%w: another text was published under its id; answer in the agent's own window", ErrQuestionDiffers)
+}
+
+// interpret selects the option that a text names. Any other text denies a permission (AEP-0008).
+func (q *Asked) interpret(a Answer) Answer {
+	if a.Option != "" || a.Text == "" {
 		return a
 	}
-	a.level = e.ContentLevel()
-	lowered := e.AppendLowered(nil, LevelMetadata)
-	// Each fails only if there is no data.
-	a.published, _ = DigestOf(memberOf(trimSpace(event), "data"))
-	a.lowered, _ = DigestOf(memberOf(lowered, "data"))
+	isPermission := q.Kind == "permission" && slices.Contains(q.Options, optionAllow)
+	names := q.Options
+	switch {
+	case isPermission: // no text selects a wider grant
+		names = []string{optionAllow, optionDeny}
+	case len(q.Options) == 0:
+		names = []string{q.Refusal}
+	}
+	named := slices.Index(names, a.Text)
+	if named < 0 {
+		named = slices.IndexFunc(names, func(id string) bool { return strings.EqualFold(id, a.Text) })
+	}
+	switch {
+	case named >= 0:
+		a.Option = names[named]
+		a.Text = ""
+	case isPermission:
+		a.Option = optionDeny
+	}
 	return a
 }
 
-// CheckAt is [Asked.Check] for an answer that may state its reader's ceiling, which is
-// the raw value of MemberCeiling, or empty. A reader whose ceiling lets the question
-// pass was never sent its lowered form by a relay, so that form is somebody's forgery.
-// A malformed ceiling is an error that does not wrap ErrQuestionDiffers.
-func (a Asked) CheckAt(digests, ceiling []byte) error {
-	if len(ceiling) == 0 {
-		return a.Check(digests)
-	}
-	var name string
-	_ = json.Unmarshal(ceiling, &name) // another type is no level
-	limit, ok := ParseLevel(name)
-	if !ok {
-		return fmt.Errorf("data.%s must be none, metadata, redacted or full", MemberCeiling)
-	}
-	if _, isHidden := ResultLevel(a.level, true, CeilingAt(limit)); !isHidden {
-		a.lowered = ""
-	}
-	return a.Check(digests)
-}
-
-// Check checks the raw value of an answer's MemberDigests, which is empty if the
-// member is absent. The error is then ErrDigestMissing, and otherwise wraps ErrQuestionDiffers.
-func (a Asked) Check(member []byte) error {
-	if len(member) == 0 {
-		return ErrDigestMissing
-	}
-	var digests []string
-	if json.Unmarshal(member, &digests) != nil || len(digests) == 0 || len(digests) > MaxDigests {
-		return fmt.Errorf("%w: data.%s must be an array of 1 to %d digests", ErrQuestionDiffers, MemberDigests, MaxDigests)
-	}
-	for _, d := range digests {
-		if d == "" || (d != a.published && d != a.lowered) {
-			return fmt.Errorf("%w: another text was published under its id; answer in the agent's own window", ErrQuestionDiffers)
-		}
+func (q *Asked) checkFit(a Answer) error {
+	isOffered := slices.Contains(q.Options, a.Option)
+	allows := a.Option == optionAllow || q.Kind == "permission"
+	switch {
+	case len(a.Values) > 0:
+		return errors.New("the question takes no values")
+	case q.refuses(a.Option):
+		return nil
+	case isOffered && allows && a.Text != "":
+		return ErrAllowWithText
+	case isOffered:
+		return nil
+	case len(q.Options) > 0:
+		return errors.New("answer with one of the question's options")
+	case a.Option != "" || a.Text == "":
+		return errors.New("answer with text")
 	}
 	return nil
 }

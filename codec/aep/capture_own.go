@@ -4,10 +4,6 @@ package aep
 // that Sluice publishes or reads as metadata (R4930). A member that neither lists is
 // content. Paths are separated by spaces. A member without paths below it keeps its
 // whole value, so list an object's members and not the object.
-//
-// An asker works out the digest of its lowered question itself (R1732). A change to the
-// members of attention.requested must therefore leave the questions of released askers
-// as the released relay lowers them.
 var ownMetadata = map[string]string{
 	"session.started":   "trigger permission_mode agent_type",
 	"run.started":       usageMembers,

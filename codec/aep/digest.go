@@ -26,6 +26,9 @@ const (
 	ReasonQuestionDiffers = "question-differs"
 	// ReasonDigestMissing is the AttrReason for an answer without MemberDigests.
 	ReasonDigestMissing = "digest-missing"
+	// ReasonTextWithheld is the AttrReason for an answer from a reader whose ceiling
+	// is below the question's level.
+	ReasonTextWithheld = "text-withheld"
 	// ReasonNotAsked is the AttrReason for an answer whose sender is not one of
 	// the people whom the question is for.
 	ReasonNotAsked = "not-asked"

@@ -21,6 +21,8 @@ var (
 	errQuestionDiffers = errors.New("the answer is for another text than the one that was asked")
 	errDigestMissing   = errors.New(`the answer has no digest of its question; answer on Sluice's board or with "sluice control respond", ` +
 		"pass the question to a client's command, or ask with DigestOptional")
+	errTextWithheld = errors.New("your capture ceiling hides the question's text; " +
+		"you need a higher ceiling, or the asker must publish at a lower capture level")
 )
 
 // answerLocked applies or rejects an answer (R2761), and returns the acknowledgement.
@@ -39,6 +41,8 @@ func (q *question) answerLocked(command *Command, unique bool) (ack []byte) {
 		return command.rejectLocked("invalid", err.Error(), Attributes{"sluicereason": "question-differs"})
 	case errors.Is(err, errDigestMissing):
 		return command.rejectLocked("invalid", err.Error(), Attributes{"sluicereason": "digest-missing"})
+	case errors.Is(err, errTextWithheld):
+		return command.rejectLocked("invalid", err.Error(), Attributes{"sluicereason": "text-withheld"})
 	case err != nil:
 		return command.rejectLocked("invalid", err.Error(), nil)
 	}
@@ -110,34 +114,32 @@ func hasTwoSpellings(v value, names ...string) bool {
 	return false
 }
 
-// checkShown fails unless the sender has seen this question. The form without its
-// text counts only for a reader who could not get the text (R2540).
+// checkShown fails unless the sender has seen this question. For a reader who was not
+// sent its text, another digest is no sign of a forgery (R2540).
 func (q *question) checkShown(data value) error {
-	isHidden := true
+	isWithheld := false
 	if ceiling := data.get("sluiceceiling"); ceiling != nil {
 		level := slices.Index(levels, ceiling.text())
 		if level < 0 {
 			return errors.New("data.sluiceceiling must be none, metadata, redacted or full")
 		}
-		isHidden = level < slices.Index(levels, q.Capture)
+		isWithheld = level < slices.Index(levels, q.Capture)
 	}
 	member := data.get("sluicedigests")
+	var digests []string
+	isList := json.Unmarshal(member, &digests) == nil && len(digests) > 0 && len(digests) <= maxDigests
+	isForeign := func(d string) bool { return d != q.digest }
 	switch {
+	case isList && !slices.ContainsFunc(digests, isForeign):
+		return nil
+	case isWithheld:
+		return errTextWithheld
 	case member == nil && q.DigestOptional:
 		return nil
 	case member == nil:
 		return errDigestMissing
 	}
-	var digests []string
-	if json.Unmarshal(member, &digests) != nil || len(digests) == 0 || len(digests) > maxDigests {
-		return errQuestionDiffers
-	}
-	for _, d := range digests {
-		if d != q.digest && (d != q.lowered || !isHidden) {
-			return errQuestionDiffers
-		}
-	}
-	return nil
+	return errQuestionDiffers
 }
 
 // interpret maps an answer to the question's options.
@@ -160,6 +162,8 @@ func (q *question) interpret(a Answer) (Answer, error) {
 	}
 	a.Allowed = a.Option == "allow"
 	switch {
+	case a.Allowed && a.Text != "": // it may be a condition, which nothing would enforce (R4965)
+		return Answer{}, errors.New("an Allow takes no text; allow without one, or deny and say what to change")
 	case a.Option == "deny", slices.Contains(q.Options, a.Option):
 		return a, nil
 	case q.Text:

@@ -10,13 +10,15 @@ import (
 
 // R2761
 func FuzzOnlyAnAnswerToTheQuestionAllows(f *testing.F) {
-	q := &question{Question: Question{Options: []string{"allow", "deny"}, Capture: "full"}, kind: "permission", digest: "shown", lowered: "blank"}
+	q := &question{Question: Question{Options: []string{"allow", "deny"}, Capture: "full"}, kind: "permission", digest: "shown"}
 	for _, data := range []string{
 		`{"answer":{"option":"allow"},"sluicedigests":["shown"]}`,
 		`{"answer":{"text":" Allow"},"sluicedigests":["blank"],"sluiceceiling":"full"}`,
 		`{"answer":{"option":"allow"},"sluicedigests":["shown","other"]}`,
 		`{"answer":{"option":"deny","Option":"allow"}}`,
 		`{"answer":{"option":"allow"}}`,
+		`{"answer":{"option":"allow"},"sluicedigests":["blank"],"sluiceceiling":"metadata"}`,
+		`{"answer":{"option":"allow","text":"only 80"},"sluicedigests":["shown"]}`,
 		`{"answer":{"option":"maybe","values":{}}}`,
 	} {
 		f.Add([]byte(data))
@@ -38,10 +40,8 @@ func FuzzOnlyAnAnswerToTheQuestionAllows(f *testing.F) {
 		var digests []string
 		_ = json.Unmarshal(v, &members)
 		_ = json.Unmarshal(members["sluicedigests"], &digests)
-		isForeign := func(d string) bool {
-			return d != "shown" && (d != "blank" || string(members["sluiceceiling"]) == `"full"`)
-		}
-		if !slices.Contains(q.Options, a.Option) || (a.Allowed && (len(digests) == 0 || slices.ContainsFunc(digests, isForeign))) {
+		isForeign := func(d string) bool { return d != "shown" }
+		if !slices.Contains(q.Options, a.Option) || (a.Allowed && (a.Text != "" || len(digests) == 0 || slices.ContainsFunc(digests, isForeign))) {
 			t.Errorf("it takes %+v", a)
 		}
 	})

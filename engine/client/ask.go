@@ -33,7 +33,7 @@ type Question struct {
 	// Such an answer may be for a forged text.
 	DigestOptional bool
 	// Capture is the question's level: "metadata", "redacted" or "full", the default.
-	// Nothing is redacted. A reader with a lower ceiling does not see the prompt.
+	// Nothing is redacted. A reader with a lower ceiling does not see the prompt, and can only deny.
 	Capture string
 	Timeout time.Duration // the default is one hour
 	// Run, Step and Cause are the question's attributes of those names. The end of its
@@ -56,7 +56,7 @@ type question struct {
 	session         *Session
 	id, kind        string
 	text            []byte
-	digest, lowered string // of its data, and of what a lower ceiling leaves of that
+	digest          string // of its data
 	asked           time.Time
 	index           int64 // how many entries were queued before it
 	confirmed, done chan struct{}
@@ -167,19 +167,16 @@ func (s *Session) newQuestion(asked Question) (q *question, err error) {
 		q.Options = []string{"allow", "deny"}
 		labels = []string{"Allow", "Deny"}
 	}
-	data := q.data(q.Prompt, labels)
+	data := q.data(labels)
 	q.digest, _ = digest.Of(data)
-	// A reader whose ceiling hides content gets this prompt from the relay in place of ours,
-	// so its answer has this digest (R249, R250).
-	q.lowered, _ = digest.Of(q.data(s.client.options.Agent+" requests "+q.kind, q.Options))
 	attributes := Attributes{"severity": "notice", "capture": q.Capture}.with("run", q.Run).with("step", q.Step).with("cause", q.Cause)
 	q.text, err = s.draft(q.id, "attention.requested", data, attributes)
 	return q, err
 }
 
-func (q *question) data(prompt string, labels []string) []byte {
+func (q *question) data(labels []string) []byte {
 	expires := q.asked.Add(q.Timeout).Add(time.Second - 1).UTC() // rounded up
-	data := object{"kind": q.kind, "prompt": prompt, "respond_via": []string{"control"}, "expires_at": expires.Format(time.RFC3339)}
+	data := object{"kind": q.kind, "prompt": q.Prompt, "respond_via": []string{"control"}, "expires_at": expires.Format(time.RFC3339)}
 	var options []object
 	for i, id := range q.Options {
 		options = append(options, object{"id": id, "label": labels[i]})

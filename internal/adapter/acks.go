@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluice-relay/sluice/codec/exactjson"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
-	"github.com/sluice-relay/sluice/internal/lib/exactjson"
 )
 
 const maxAcks = 1024

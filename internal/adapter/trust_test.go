@@ -38,25 +38,18 @@ func TestAnswerMustBeForWhatWasPublished(t *testing.T) {
 		r := newRig(t).withRelay(testToken)
 		r.cfg.Capture, r.cfg.AttentionCapture = "none", level
 		r.start()
-		for _, lower := range []bool{false, true} {
-			shown, reply := r.askAbout(t.Context(), "DB_PASS=planted4Secret9 make <é> && true")
-			if lower {
-				text, err := aep.Downlevel(nil, []byte(shown), aep.LevelMetadata)
-				must(t, err)
-				shown = string(text)
-			}
-			r.send(r.allowShown(strings.Replace(shown, `"prompt":"`, `"prompt":"git log `, 1)))
-			r.expect("control.rejected", `"sluicereason":"question-differs"`)
-			if len(reply) > 0 {
-				t.Fatalf("%s: a rejected answer led to the reply %q", level, <-reply)
-			}
-			r.send(r.allowShown(shown))
-			r.expect("control.accepted", "")
-			r.expect("attention.answered", "")
-			r.expect("attention.resolved", `"answered"`)
-			if got := <-reply; !strings.Contains(got, `"allow"`) {
-				t.Errorf("%s: reply %q", level, got)
-			}
+		shown, reply := r.askAbout(t.Context(), "DB_PASS=planted4Secret9 make <é> && true")
+		r.send(r.allowShown(strings.Replace(shown, `"prompt":"`, `"prompt":"git log `, 1)))
+		r.expect("control.rejected", `"sluicereason":"question-differs"`)
+		if len(reply) > 0 {
+			t.Fatalf("%s: a rejected answer led to the reply %q", level, <-reply)
+		}
+		r.send(r.allowShown(shown))
+		r.expect("control.accepted", "")
+		r.expect("attention.answered", "")
+		r.expect("attention.resolved", `"answered"`)
+		if got := <-reply; !strings.Contains(got, `"allow"`) {
+			t.Errorf("%s: reply %q", level, got)
 		}
 	}
 }
@@ -142,7 +135,7 @@ func TestAStopKeepsItsReasonWithTheDefaultLevels(t *testing.T) {
 }
 
 // R2540
-func TestLoweredQuestionIsNotAllowedByAReaderOfEverything(t *testing.T) {
+func TestLoweredQuestionIsNotAllowed(t *testing.T) {
 	r := newRig(t).withRelay(testToken)
 	r.start()
 	shown, reply := r.askAbout(t.Context(), "rm -rf data")
@@ -154,6 +147,8 @@ func TestLoweredQuestionIsNotAllowedByAReaderOfEverything(t *testing.T) {
 	allowAt("full")
 	r.expect("control.rejected", `"sluicereason":"question-differs"`)
 	allowAt("metadata")
+	r.expect("control.rejected", `"sluicereason":"text-withheld"`)
+	r.send(r.allowShown(shown))
 	r.expect("control.accepted", "")
 	if got := <-reply; !strings.Contains(got, `"allow"`) {
 		t.Errorf("reply %q", got)

@@ -33,6 +33,19 @@ func TestOnlyARefusalPassesWithAnotherDigest(t *testing.T) {
 	f("Elicitation", `"requested_schema":{"properties":{"n":{"type":"string","enum":["deny","decline"]}}}`, "", `{"option":"deny"}`, `{"option":"decline"}`)
 }
 
+// R4965
+func TestAnAllowWithATextLeavesTheQuestionOpen(t *testing.T) {
+	f := func(hook, members, option string) {
+		t.Helper()
+		r := newRig(t, claudeCode)
+		id := r.fire(hook, members).Question
+		r.expectRefusal(r.answer(id, `{"option":"`+option+`","text":"only 80"}`), "invalid")
+		r.expect(r.answer(id, `{"option":"`+option+`"}`), wasAnswered)
+	}
+	f("PermissionRequest", makeCall, "allow")
+	f("Elicitation", `"requested_schema":{"type":"object"}`, "accept")
+}
+
 // R2542
 func TestAnswerIsReadByExactNames(t *testing.T) {
 	r := newRig(t, claudeCode)

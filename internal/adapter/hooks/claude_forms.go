@@ -2,12 +2,13 @@ package hooks
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/lib/units"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 // askUserQuestion publishes all questions of the call as one form. IDs are
@@ -98,11 +99,10 @@ func (c *call) elicitationTopic() string {
 
 // decideConfirmation answers an elicitation that has no fields.
 func decideConfirmation(a answer) (object, []byte, error) {
-	action := cmp.Or(a.Option, strings.ToLower(strings.TrimSpace(a.Text)))
-	if action != "accept" && action != "decline" {
-		return nil, nil, errors.New(`answer with the option "accept" or "decline"`)
+	if a.Option == "accept" && a.Text != "" {
+		return nil, nil, aep.ErrAllowWithText
 	}
-	return object{"option": action}, elicitationReply(action, object{}), nil
+	return object{"option": a.Option}, elicitationReply(a.Option, object{}), nil
 }
 
 func elicitationReply(action string, content object) []byte {

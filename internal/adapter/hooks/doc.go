@@ -23,8 +23,8 @@
 //   - HOOK-6 Telemetry starts no run, and leaves no session open. Usage that waits for
 //     its session is added once, however often it arrives.
 //   - HOOK-7 An answer is applied only if each of its digests is that of the question
-//     as it was published, or as a relay lowers it for the answer's ceiling. It needs
-//     one, unless Options.DigestOptional. The option that refuses is always applied.
+//     as it was published. It needs one, unless Options.DigestOptional.
+//     The option that refuses is always applied.
 //   - HOOK-8 A hook that names its process changes no session that another
 //     process has open, unless that session's own hooks name none.
 //   - HOOK-9 A subagent that works after the end of its turn has an open run.

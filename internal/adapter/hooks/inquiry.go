@@ -3,9 +3,7 @@ package hooks
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -68,9 +66,9 @@ func NewInquiry(q Query, o Options, now time.Time) (*Inquiry, []Draft) {
 	c.dir = q.Dir
 	c.startSession(object{"label": q.Label})
 
-	kind, interpret := "input", q.interpret
+	kind := "input"
 	if len(q.Options) == 0 && !q.FreeText {
-		kind, interpret = "permission", interpretPermission
+		kind = "permission"
 		q.Options = []Option{{"allow", "Allow"}, {OptionDeny, "Deny"}}
 	}
 	var choices []choice
@@ -78,10 +76,7 @@ func NewInquiry(q Query, o Options, now time.Time) (*Inquiry, []Draft) {
 		choices = append(choices, choice{ID: option.ID, Label: option.Label})
 	}
 	decide := func(a answer) (object, []byte, error) {
-		v, err := interpret(a)
-		if err != nil {
-			return nil, nil, err
-		}
+		v := q.verdictOf(a)
 		in.verdict = &v
 		return prune(object{"option": v.Option, "text": v.Text}), nil, nil
 	}
@@ -95,43 +90,17 @@ func NewInquiry(q Query, o Options, now time.Time) (*Inquiry, []Draft) {
 	if q.Addressed {
 		data["for"] = q.For
 	}
-	in.question = c.ask(&question{decide: decide, refusal: OptionDeny, people: q.For}, "", data).ID
+	rules := aep.Asked{Refusal: OptionDeny, From: q.For}
+	in.question = c.ask(&question{decide: decide, rules: rules}, "", data).ID
 	return in, c.result.Events
 }
 
-func interpretPermission(a answer) (Verdict, error) {
-	allowed, text, err := a.permission()
-	if allowed {
-		return Verdict{Option: "allow", Text: text}, err
-	}
-	return Verdict{Option: OptionDeny, Text: text}, err
-}
-
-// interpret checks an answer to the Query's own options or free text. Text that is an
-// option's name selects it (AEP-0008).
-func (q Query) interpret(a answer) (Verdict, error) {
-	v, options := Verdict{Option: a.Option, Text: strings.TrimSpace(a.Text)}, q.Options
-	if q.FreeText {
-		options = []Option{{ID: OptionDeny}} // not published, because a card with options takes no text
-	}
-	named := slices.IndexFunc(options, func(o Option) bool { return strings.EqualFold(o.ID, v.Text) })
-	if v.Option == "" && named >= 0 {
-		v = Verdict{Option: options[named].ID}
-	}
-	isOffered := slices.ContainsFunc(options, func(o Option) bool { return o.ID == v.Option })
-	isText := q.FreeText && v.Option == "" && v.Text != ""
-	switch {
-	case len(a.Values) == 0 && (isOffered || isText):
-		return v, nil
-	case len(a.Values) == 0 && v.Option == OptionDeny:
-		// Readers offer nothing else in a conflict (R2506). The caller expects no option but
-		// its own, so it learns of a stop, which it must expect anyway.
-		v.Stopped = true
-		return v, nil
-	case q.FreeText:
-		return v, errors.New("answer with text")
-	}
-	return v, errors.New("answer with one of the question's options")
+// verdictOf turns a denial that the Query has not offered into a stop. Readers offer nothing
+// else in a conflict (R2506), and the caller expects no option but its own.
+func (q Query) verdictOf(a answer) Verdict {
+	isOffered := slices.ContainsFunc(q.Options, func(o Option) bool { return o.ID == a.Option })
+	isStop := a.Option == OptionDeny && !isOffered && !q.FreeText
+	return Verdict{Option: a.Option, Text: a.Text, Stopped: isStop}
 }
 
 // Published is [Mapper.Published] for the question.

@@ -7,13 +7,13 @@ import "testing"
 // R2251, R2506
 func TestDenialStopsAQueryThatDoesNotOfferIt(t *testing.T) {
 	q := Query{Options: []Option{{ID: "a"}, {ID: "b"}}}
-	v, err := q.interpret(answer{Option: OptionDeny, Text: "forged"})
-	if want := (Verdict{Option: OptionDeny, Text: "forged", Stopped: true}); err != nil || v != want {
-		t.Errorf("not offered: got %+v, %v; want %+v", v, err, want)
+	v := q.verdictOf(answer{Option: OptionDeny, Text: "forged"})
+	if want := (Verdict{Option: OptionDeny, Text: "forged", Stopped: true}); v != want {
+		t.Errorf("not offered: got %+v, want %+v", v, want)
 	}
 	q.Options = append(q.Options, Option{ID: OptionDeny})
-	v, err = q.interpret(answer{Option: OptionDeny})
-	if err != nil || v != (Verdict{Option: OptionDeny}) {
-		t.Errorf("offered: got %+v, %v; want a denial", v, err)
+	v = q.verdictOf(answer{Option: OptionDeny})
+	if v != (Verdict{Option: OptionDeny}) {
+		t.Errorf("offered: got %+v, want a denial", v)
 	}
 }

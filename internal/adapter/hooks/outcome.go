@@ -53,7 +53,7 @@ func (s *session) noteClosed(q *question) {
 	for i := range s.calls {
 		if s.calls[i].event == q.call {
 			s.calls[i].question = &closedQuestion{
-				id: q.ID, run: q.Run, refusal: cmp.Or(q.refusal, OptionDeny),
+				id: q.ID, run: q.Run, refusal: cmp.Or(q.rules.Refusal, OptionDeny),
 				hadDialog: q.dialog != DialogNever, refused: q.refused || s.Steering.Cancel != "",
 			}
 		}

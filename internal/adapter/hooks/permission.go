@@ -2,8 +2,6 @@ package hooks
 
 import (
 	"cmp"
-	"errors"
-	"strings"
 )
 
 func permissionRequested(c *call) {
@@ -26,18 +24,14 @@ func (c *call) askPermission(allow []byte, deny func(guidance string) []byte, gr
 	grants = c.readable(grants, prompt)
 	decide := func(a answer) (object, []byte, error) {
 		for _, g := range grants {
-			if a.Option == g.ID && len(a.Values) == 0 {
+			if a.Option == g.ID {
 				return object{"option": g.ID}, g.reply, nil
 			}
 		}
-		allowed, guidance, err := a.permission()
-		switch {
-		case err != nil:
-			return nil, nil, err
-		case allowed:
+		if a.Option == "allow" {
 			return object{"option": "allow"}, allow, nil
 		}
-		return prune(object{"option": "deny", "text": guidance}), deny(guidance), nil
+		return prune(object{"option": "deny", "text": a.Text}), deny(a.Text), nil
 	}
 	return c.ask(&question{topic: cmp.Or(c.requestTopic, c.toolTopic()), decide: decide}, c.toolName(), object{
 		"kind":    "permission",
@@ -45,20 +39,4 @@ func (c *call) askPermission(allow []byte, deny func(guidance string) []byte, gr
 		"options": append([]choice{{ID: "allow", Label: "Allow"}, {ID: "deny", Label: "Deny"}}, choicesOf(grants)...),
 		"context": c.child("tool_input"),
 	})
-}
-
-// permission interprets an answer by AEP-0008: text that is an option's name
-// selects it, and any other text denies (HOOK-3).
-func (a answer) permission() (allowed bool, guidance string, err error) {
-	option, text := a.Option, strings.TrimSpace(a.Text)
-	if option == "" && text != "" {
-		option = "deny"
-		if word := strings.ToLower(text); word == "allow" || word == "deny" {
-			option, text = word, ""
-		}
-	}
-	if (option != "allow" && option != "deny") || len(a.Values) > 0 {
-		return false, "", errors.New(`answer with the option "allow" or "deny", or with text`)
-	}
-	return option == "allow", text, nil
 }

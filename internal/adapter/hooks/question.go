@@ -17,8 +17,6 @@ const (
 	maxQuestions = 32
 	// noticeTopic marks a question that any progress of the agent closes.
 	noticeTopic = "notice"
-	// maxVersions bounds the forms of a repeated question that an answer may be for.
-	maxVersions = 8
 )
 
 var errClosed = errors.New("the session has no open question with this ID; it has timed out or has been answered, perhaps in the tool's window")
@@ -39,11 +37,9 @@ type question struct {
 	refused       bool   // by an answer
 	draft         *Draft // while held, for asking again
 	fields        any
-	digests       []aep.Asked // see Published
-	people        []string    // the only grants that may answer; empty for all
-	refusal       string      // ID of the option that refuses, if there is one
-	// decide checks an answer. It returns the answer as applied and the hook's
-	// reply. It is nil if only the tool can take the answer.
+	rules         aep.Asked // which answers count
+	// decide takes an answer that the rules let pass. It returns the answer as applied
+	// and the hook's reply. It is nil if only the tool can take the answer.
 	decide func(answer) (applied object, reply []byte, err error)
 }
 
@@ -99,7 +95,7 @@ func (m *Mapper) Command(text []byte, sender string, now time.Time) Result {
 // until return. Before that, an answer with digests is rejected (HOOK-7).
 func (m *Mapper) Published(id string, event []byte) {
 	if _, q := m.findQuestion(id); q != nil && q.decide != nil {
-		q.digests = appendBounded(q.digests, aep.AskedIn(event), maxVersions)
+		q.rules.Published(event)
 	}
 }
 
@@ -194,8 +190,8 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 	}
 	q.dialog, q.subject = c.dialog(), subject
 	q.kind, _ = data["kind"].(string)
-	// The option that refuses is applied whatever its sender saw; see answerIn.
-	q.refusal = cmp.Or(q.refusal, refusalIn(data))
+	q.offer(data)
+	q.rules.DigestOptional = c.mapper.options.DigestOptional
 	if wait := c.mapper.options.Waits[q.dialog]; wait > 0 && q.decide != nil {
 		q.held = true
 		data["respond_via"] = []any{"control"}
@@ -261,18 +257,11 @@ func (c *call) reject(reason, detail string) *Draft {
 
 // rejectAnswer names the cause in an attribute too, because a ceiling may hide the detail.
 func (c *call) rejectAnswer(err error) {
-	switch {
-	case errors.Is(err, errNotAsked):
-		c.reject("unauthorized", err.Error()).Reason = aep.ReasonNotAsked
-	case errors.Is(err, aep.ErrQuestionDiffers):
-		c.reject("invalid", err.Error()).Reason = aep.ReasonQuestionDiffers
-	case errors.Is(err, aep.ErrDigestMissing):
-		c.reject("invalid", err.Error()).Reason = aep.ReasonDigestMissing
-	case errors.Is(err, errClosed):
-		c.reject("invalid", err.Error()).Reason = aep.ReasonQuestionClosed
-	default:
-		c.reject("invalid", err.Error())
+	reason, attribute := aep.RejectionOf(err)
+	if errors.Is(err, errClosed) {
+		attribute = aep.ReasonQuestionClosed
 	}
+	c.reject(reason, err.Error()).Reason = attribute
 }
 
 // respond applies an answer. If it fails, nothing has changed (HOOK-4).
@@ -290,10 +279,7 @@ func (c *call) respond(text []byte) error {
 	if q.decide == nil {
 		return errors.New("this question can be answered only in " + c.mapper.tool.Title)
 	}
-	if err := q.checkSender(c.order.by); err != nil {
-		return err
-	}
-	sent, err := q.answerIn(text, c.mapper.options.DigestOptional)
+	sent, err := q.answerIn(text, c.order.by)
 	if err != nil {
 		return err
 	}
@@ -302,7 +288,7 @@ func (c *call) respond(text []byte) error {
 		return err
 	}
 	c.session = s
-	q.refused = applied["option"] == q.refusal
+	q.refused = applied["option"] == q.rules.Refusal
 	if !q.refused {
 		c.result.Approval = &Approval{s, q}
 	}

@@ -108,7 +108,7 @@ func published(d Draft, level string) object {
 }
 
 // checkLoweredQuestion checks that a ceiling removes no member of a question but its
-// context. Relays of all releases then lower it to the same digest (R1732, R4930).
+// context (R4930).
 func checkLoweredQuestion(t *testing.T, d Draft) {
 	t.Helper()
 	for _, level := range []string{"redacted", "full"} {

@@ -293,6 +293,8 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 	case r.NotAsked:
 		return cli.Exit(`control: your answer was not applied, because the question is for other people; `+
 			`"sluice control cancel" can still stop the session`, exitRejected)
+	case r.Withheld:
+		return cli.Exit("control: your answer was not applied, because "+aep.ErrTextWithheld.Error(), exitRejected)
 	case r.Differs:
 		return cli.Exit(questionDiffers, exitRejected)
 	case r.Decision == publish.Rejected && r.Reason == "invalid" && o.Type == publish.TypeRespond: // no detail

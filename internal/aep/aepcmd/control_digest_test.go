@@ -138,6 +138,9 @@ func TestMismatchIsExplainedWithoutData(t *testing.T) {
 	s.publish(questionLine("q", 2000, "redacted", "git log"))
 	s.run("control respond --session ab1 --attention q --option allow --id c1", exitRejected, "^rejected\n$", "that the agent did not ask")
 	s.run("timeline ab1", cmdline.ExitOK, "control.rejected the answer was for a text that the agent did not ask", "")
+	s.emit("ab1", "control.rejected", `"cause":"c2","sluicereason":"text-withheld","capture":"none"`)
+	s.run("control respond --session ab1 --attention q --option allow --id c2", exitRejected, "^rejected\n$", "higher ceiling.*lower capture level")
+	s.run("timeline ab1", cmdline.ExitOK, "control.rejected the sender's capture ceiling hid", "")
 }
 
 // Covers R1743.

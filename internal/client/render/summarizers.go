@@ -110,6 +110,9 @@ var summarizers = map[string]func(*summary){
 		if s.Differs {
 			detail = cmp.Or(detail, "the answer was for a text that the agent did not ask")
 		}
+		if s.TextWithheld {
+			detail = "the sender's capture ceiling hid the question's text"
+		}
 		if s.LacksDigest {
 			detail = cmp.Or(detail, "the answer has no digest of its question; answer on the board or with sluice control respond")
 		}

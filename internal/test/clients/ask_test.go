@@ -131,6 +131,7 @@ func TestAYesCountsOnlyForWhatWasAsked(t *testing.T) {
 		p := team.dial(machine.people["alice"].Token, "s")
 		for _, data := range []string{
 			allow(lowered, "full"),
+			allow(lowered, ""),
 			allow(strings.ToUpper(whole), "full"),
 			allow(whole+`","`+strings.Repeat("0", 64), ""),
 			`{"answer":{"option":"allow"},"sluicedigests":[]}`,
@@ -140,8 +141,12 @@ func TestAYesCountsOnlyForWhatWasAsked(t *testing.T) {
 		} {
 			wantRejection(t, data, p.respond(question, data), "invalid", "question-differs")
 		}
+		for _, data := range []string{allow(lowered, "redacted"), allow(lowered, "metadata"), `{"answer":{"option":"allow"},"sluiceceiling":"none"}`} {
+			wantRejection(t, data, p.respond(question, data), "invalid", "text-withheld")
+		}
 		for _, data := range []string{
 			allow(lowered, "toString"),
+			`{"answer":{"option":"allow","text":"only 80"}}`,
 			`{"answer":{"option":"deny","Option":"allow"}}`,
 			`{"answer":{"Option":"allow"}}`,
 			`{"answer":{"option":"deny","option":"allow"}}`,
@@ -182,8 +187,8 @@ func TestValidAnswers(t *testing.T) {
 			sessions++
 			session := fmt.Sprint("s", sessions)
 			asking, question := team.ask(alice, session, options)
-			_, lowered := digests(t, question)
-			ack := team.dial(machine.people["alice"].Token, session).respond(question, strings.ReplaceAll(data, "LOWERED", lowered))
+			whole, _ := digests(t, question)
+			ack := team.dial(machine.people["alice"].Token, session).respond(question, strings.ReplaceAll(data, "DIGEST", whole))
 			if ack.Type != "control.accepted" {
 				t.Fatalf("%s gets %s", data, ack.text)
 			}
@@ -196,16 +201,17 @@ func TestValidAnswers(t *testing.T) {
 		}
 		allowed, stopped := answer{Allowed: true, Option: "allow"}, answer{}
 		regions := object{"options": []string{"eu", "us"}}
-		f(nil, allow("LOWERED", "redacted"), allowed)
-		f(nil, allow("LOWERED", ""), allowed)
-		f(object{"capture": "redacted"}, allow("LOWERED", "metadata"), allowed)
+		f(nil, allow("DIGEST", "full"), allowed)
+		f(nil, allow("DIGEST", ""), allowed)
+		f(object{"capture": "redacted"}, allow("DIGEST", "redacted"), allowed)
+		f(nil, `{"answer":{"option":"deny"},"sluicedigests":["lowered"],"sluiceceiling":"metadata"}`, answer{Option: "deny"})
 		f(nil, `{"answer":{"option":"deny","text":"no"},"sluicedigests":["forged"],"sluiceceiling":"full"}`, answer{Option: "deny", Text: "no"})
-		f(nil, `{"answer":{"text":" not today "},"sluicedigests":["LOWERED"]}`, answer{Option: "deny", Text: "not today"})
-		f(regions, `{"answer":{"option":"us"},"sluicedigests":["LOWERED"],"sluiceceiling":"metadata"}`, answer{Option: "us"})
-		f(regions, `{"answer":{"text":"EU"},"sluicedigests":["LOWERED"]}`, answer{Option: "eu"})
+		f(nil, `{"answer":{"text":" not today "},"sluicedigests":["DIGEST"]}`, answer{Option: "deny", Text: "not today"})
+		f(regions, `{"answer":{"option":"us"},"sluicedigests":["DIGEST"]}`, answer{Option: "us"})
+		f(regions, `{"answer":{"text":"EU"},"sluicedigests":["DIGEST"]}`, answer{Option: "eu"})
 		f(regions, `{"answer":{"option":"deny"}}`, stopped)
-		f(object{"text": true}, `{"answer":{"text":"allow"},"sluicedigests":["LOWERED"]}`, answer{Text: "allow"})
-		f(object{"text": true}, `{"answer":{"text":"Deny"},"sluicedigests":["LOWERED"]}`, stopped)
+		f(object{"text": true}, `{"answer":{"text":"allow"},"sluicedigests":["DIGEST"]}`, answer{Text: "allow"})
+		f(object{"text": true}, `{"answer":{"text":"Deny"},"sluicedigests":["DIGEST"]}`, stopped)
 		f(object{"text": true}, `{"answer":{"option":"deny"}}`, stopped)
 
 		for _, wrong := range []object{
@@ -229,6 +235,7 @@ func TestAnAskerMayAcceptAnswersWithoutADigest(t *testing.T) {
 		asking, question := team.ask(team.join("alice", nil), "s", object{"digest_optional": true})
 		p := team.dial(machine.people["alice"].Token, "s")
 		wantRejection(t, "a wrong digest", p.respond(question, allow("forged", "")), "invalid", "question-differs")
+		wantRejection(t, "a low ceiling", p.respond(question, `{"answer":{"option":"allow"},"sluiceceiling":"metadata"}`), "invalid", "text-withheld")
 		p.respond(question, `{"answer":{"option":"allow"}}`)
 		asking.wantAnswer(answer{Allowed: true, Option: "allow", By: "alice"})
 	})
@@ -274,21 +281,16 @@ func TestAQuestionSaysWhomItIsForOnlyIfAddressed(t *testing.T) {
 			t.Errorf("a question that is not addressed is %s", plain.text)
 		}
 
-		for _, ceiling := range []string{"full", "metadata"} {
-			asking, question := team.ask(alice, ceiling, object{"from": names, "addressed": true})
-			if got := decode[struct{ For []string }](t, question.Data).For; !slices.Equal(got, names) {
-				t.Errorf("the question is for %q, want %q", got, names)
-			}
-			digest, lowered := digests(t, question)
-			forged, forgedLowered := digests(t, decode[event](t, []byte(strings.Replace(question.text, `"carol"`, `"bob"`, 1))))
-			if ceiling == "metadata" {
-				digest, forged = lowered, forgedLowered
-			}
-			carol := team.dial(machine.people["carol"].Token, ceiling)
-			wantRejection(t, "the digest of other names", carol.respond(question, allow(forged, ceiling)), "invalid", "question-differs")
-			carol.respond(question, allow(digest, ceiling))
-			asking.wantAnswer(answer{Allowed: true, Option: "allow", By: "carol"})
+		asking, question := team.ask(alice, "s", object{"from": names, "addressed": true})
+		if got := decode[struct{ For []string }](t, question.Data).For; !slices.Equal(got, names) {
+			t.Errorf("the question is for %q, want %q", got, names)
 		}
+		digest, _ := digests(t, question)
+		forged, _ := digests(t, decode[event](t, []byte(strings.Replace(question.text, `"carol"`, `"bob"`, 1))))
+		carol := team.dial(machine.people["carol"].Token, "s")
+		wantRejection(t, "the digest of other names", carol.respond(question, allow(forged, "full")), "invalid", "question-differs")
+		carol.respond(question, allow(digest, "full"))
+		asking.wantAnswer(answer{Allowed: true, Option: "allow", By: "carol"})
 	})
 }
 
@@ -329,37 +331,32 @@ func TestAQuestionEndsWithItsAsker(t *testing.T) {
 func TestAnAnswerIsBoundToTheQuestionThatWasRead(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {
 		team.start()
-		for _, ceiling := range []string{"full", "metadata"} {
-			exited := make(chan int, 1)
-			go func() {
-				_, code := team.sluice(team.sign(signed.Claims{Subject: "job"}), "ask", "--timeout", poll.Patience.String(), "--", "Deploy é€😀 <now>?")
-				exited <- code
-			}()
+		exited := make(chan int, 1)
+		go func() {
+			_, code := team.sluice(team.sign(signed.Claims{Subject: "job"}), "ask", "--timeout", poll.Patience.String(), "--", "Deploy é€😀 <now>?")
+			exited <- code
+		}()
+		read := func(ceiling string) (*driver, event) {
 			reader := team.driver()
 			reader.do("connect", object{"url": team.url, "token": team.sign(signed.Claims{Subject: "reader", Capture: ceiling})})
 			reader.do("follow", object{"cursor": "start", "filter": object{"type": "attention.requested"}})
-			question := reader.next(1)[0].Event
-			if ceiling == "metadata" {
-				question = reader.next(1)[0].Event // the first has been answered
-			}
-			respond := object{"session": question.Session, "type": "control.attention.respond", "data": object{"answer": object{"option": "allow"}}}
+			return reader, reader.next(1)[0].Event
+		}
+		allowing := func(shown event) object {
+			return object{"session": shown.Session, "type": typeAnswer, "question": shown, "data": object{"answer": object{"option": "allow"}}}
+		}
+		guest, blank := read("metadata")
+		guest.begin("command", allowing(blank)).fails("rejected/text-withheld")
 
-			forged := question
-			forged.text = strings.Replace(question.text, `"kind":"permission"`, `"kind":"input"`, 1)
-			respond["question"] = forged
-			reader.begin("command", respond).fails("rejected/question-differs")
-
-			if ceiling == "full" { // a blank repeat, which this reader can only have got from a forger
-				text, err := aep.Downlevel(nil, []byte(question.text), aep.LevelMetadata)
-				must(t, err)
-				respond["question"] = decode[event](t, text)
-				reader.begin("command", respond).fails("rejected/question-differs")
-			}
-			respond["question"] = question
-			reader.do("command", respond)
-			if code := <-exited; code != 0 {
-				t.Errorf("ask exits with %d for a reader at %s", code, ceiling)
-			}
+		reader, question := read("redacted")
+		forged := question
+		forged.text = strings.Replace(question.text, `"kind":"permission"`, `"kind":"input"`, 1)
+		reader.begin("command", allowing(forged)).fails("rejected/question-differs")
+		// This reader can only have got a blank repeat from a forger.
+		reader.begin("command", allowing(blank)).fails("rejected/question-differs")
+		reader.do("command", allowing(question))
+		if code := <-exited; code != 0 {
+			t.Errorf("ask exits with %d", code)
 		}
 	})
 }

@@ -7,28 +7,36 @@ const looseUnmarshal = "looseUnmarshal"
 // Several guard against one forgery, so most need a narrower test than the property of
 // package approval. Those of the board need Node.
 var approvalTrials = []trial{
-	{"codec/aep", "^Test(LoweredDigest|Wording)", map[string][]mutation{
+	{"codec/aep", "^Test(Asked|Wording)", map[string][]mutation{
 		"codec/aep/asked.go": {
-			{"lowered digest under any ceiling", "; «!isHidden» {", "!isHidden && false"},
-			{"unknown ceiling", "if «!ok» {\n\t\treturn fmt", "false"},
-			{"level of the question", "a.level = «e.ContentLevel()»", "a.level"},
+			{"every digest", "«!slices.Contains(q.digests, d)»", "false"},
+			{"no digests", "«len(digests) > 0»", "true"},
+			{"stated ceiling", "«q.isAbove(stated)»", "q.isAbove(stated) && false"},
+			{"known ceiling", "«q.isAbove(ceiling)»", "false"},
+			{"ceiling at the question's level", "«limit < q.level»", "limit <= q.level"},
+			{"unknown ceiling", "if «!ok» {", "!ok && false"},
+			{"level of the question", "q.level = «e.ContentLevel()»", "q.level"},
+			{"Allow with a text", "«a.Option == optionAllow» ||", "false"},
+			{"wider grant with a text", `|| «q.Kind == "permission"»`, "false"},
 		},
 		"codec/aep/wording.go": {
 			{"attributes of a wording", "«memberOf(event, name)»", "nil"},
 			{"data of a wording", `«memberOf(event, "data")»`, "nil"},
 		},
 	}},
-	{"internal/adapter/hooks", "^Test(OnlyARefusal|AnswerIsRead|InquiryTakes)", map[string][]mutation{
-		"internal/adapter/hooks/answer.go": {
-			{"ceiling of an answer", "version.CheckAt(sent.Data.Digests, «sent.Data.Ceiling»)", "nil"},
+	{"internal/adapter/hooks", "^Test(OnlyARefusal|AnswerIsRead|InquiryTakes|AnAllowWith)", map[string][]mutation{
+		"codec/aep/asked.go": {
 			{"exact names of an answer", "«exactjson.UnmarshalUnique»(", looseUnmarshal},
-			{"refusal with any digest", `«q.refusal != ""» &&`, "false"},
-			{"only a refusal with any digest", "«a.Option == q.refusal»", "true"},
+			{"refusal with any digest", "if «q.refuses(a.Option)» &&", "false"},
+			{"only a refusal with any digest", "«option == q.Refusal»", "true"},
 			{"refusal with values", "«len(a.Values) == 0»", "true"},
-			{"sender who was not asked", "«!slices.Contains(q.people, grant)»", "false"},
+			{"sender who was not asked", "«!slices.Contains(q.From, grant)»", "false"},
+		},
+		"internal/adapter/hooks/claude_forms.go": {
+			{"confirmation with a text", `«a.Option == "accept"» &&`, "false"},
 		},
 		"internal/adapter/hooks/inquiry.go": {
-			{"people of a question", "people: «q.For»", "nil"},
+			{"people of a question", "From: «q.For»", "nil"},
 		},
 	}},
 	{"internal/adapter", "^TestCommandCannotTake", map[string][]mutation{
@@ -38,10 +46,8 @@ var approvalTrials = []trial{
 		"internal/aep/aepclient/publish/socket.go": {{"exact names of a frame", "«exactjson.Unmarshal»(", looseUnmarshal}},
 	}},
 	{"internal/aep/aepclient/demo/fleet", "^TestOnlyAClearAnswer", map[string][]mutation{
-		"internal/aep/aepclient/demo/fleet/command.go": {
-			{"ceiling of an answer to the demo", "Digests, «c.Data.Ceiling»)", "nil"},
-			{"repeated names in the demo", "«exactjson.UnmarshalUnique»(", looseUnmarshal},
-			{"refusal in the demo", "«!q.isDeniedBy(c.Data.Answer)»", "true"},
+		"internal/aep/aepclient/demo/fleet/attention.go": {
+			{"refusal in the demo", `«slices.Contains(q.options, "deny")»`, "false"},
 		},
 	}},
 	{"internal/aep/summary", "^Test(TheFirstText|ALargeQuestionIsCompared|AnotherWayOf|ANewName)", map[string][]mutation{

@@ -31,9 +31,10 @@ var clientMutations = map[string][]struct {
 	mutation
 }{
 	"go": {
-		{goClient + "answer.go", checksDigests, mutation{"digest", "«d != q.digest» &&", "d == q.lowered"}},
-		{goClient + "answer.go", checksDigests, mutation{"lowered digest", "«level < slices.Index(levels, q.Capture)»", "true"}},
-		{goClient + "answer.go", checksDigests, mutation{"no digests", "«len(digests) == 0»", "false"}},
+		{goClient + "answer.go", checksDigests, mutation{"digest", "«d != q.digest»", "false"}},
+		{goClient + "answer.go", checksDigests, mutation{"withheld text", "«level < slices.Index(levels, q.Capture)»", "false"}},
+		{goClient + "answer.go", checksDigests, mutation{"Allow with a text", `«a.Allowed && a.Text != ""»`, "false"}},
+		{goClient + "answer.go", checksDigests, mutation{"no digests", "«len(digests) > 0»", "true"}},
 		{goClient + "answer.go", checksDigests, mutation{"only a denial with any digest", `«a.Option != "deny"» ||`, "false"}},
 		{goClient + "command.go", sendsDigests, mutation{"digest that is sent", "«[]string{sum}»", "[]string{sum}[:0]"}},
 		{goClient + "answer.go", checksSenders, mutation{"sender", "«!slices.Contains(q.From, command.By)»", "false"}},
@@ -41,8 +42,9 @@ var clientMutations = map[string][]struct {
 		{goClient + "link.go", checksSenders, mutation{"id of the frame before", `«previous.text("id") == command.Event.ID»`, "true"}},
 	},
 	"node": {
-		{jsClient, checksDigests, mutation{"digest", "«valid.includes(sent)»", "true"}},
-		{jsClient, checksDigests, mutation{"lowered digest", "«levels.indexOf(ceiling) < levels.indexOf(this.capture)»", "true"}},
+		{jsClient, checksDigests, mutation{"digest", "«sent === published»", "true"}},
+		{jsClient, checksDigests, mutation{"withheld text", `«levels.indexOf(ceiling ?? "full") < levels.indexOf(this.capture)»`, "false"}},
+		{jsClient, checksDigests, mutation{"Allow with a text", `«option === "allow" && text !== ""»`, "false"}},
 		{jsClient, checksDigests, mutation{"no digests", "«digests.length >= 1»", "true"}},
 		{jsClient, checksDigests, mutation{"only a denial with any digest", `«option === "deny"» && !hasValues`, "true"}},
 		{jsClient, sendsDigests, mutation{"digest that is sent", "«[digest(question.data)]»", "undefined"}},
@@ -51,8 +53,9 @@ var clientMutations = map[string][]struct {
 		{jsClient, checksSenders, mutation{"id of the frame before", "«this.#previous.id === event.id»", "true"}},
 	},
 	"asyncio": {
-		{pythonClient + "_question.py", checksDigests, mutation{"digest", "«given not in valid»", "False"}},
-		{pythonClient + "_question.py", checksDigests, mutation{"lowered digest", "«_LEVELS.index(ceiling) < _LEVELS.index(self.capture)»", "True"}},
+		{pythonClient + "_question.py", checksDigests, mutation{"digest", "«given == self._digest»", "True"}},
+		{pythonClient + "_question.py", checksDigests, mutation{"withheld text", "«_LEVELS.index(ceiling) < _LEVELS.index(self.capture)»", "False"}},
+		{pythonClient + "_question.py", checksDigests, mutation{"Allow with a text", `«option == "allow" and text»`, "False"}},
 		{pythonClient + "_question.py", checksDigests, mutation{"no digests", "«0» < len(digests)", "-1"}},
 		{pythonClient + "_question.py", checksDigests, mutation{"only a denial with any digest", `«option != "deny"» or has_values`, "False"}},
 		{pythonClient + "_command.py", sendsDigests, mutation{"digest that is sent", "«[digest(shown)]»", "None"}},

@@ -16,6 +16,7 @@ import { bytesOf, isID, isName, isObject, isPositive } from "./values.mjs";
 
 const digestMissing = `the answer has no digest of its question; answer on Sluice's board or with "sluice control respond", ` +
 	"pass the question to a client's command, or ask with digestOptional";
+const textWithheld = "your capture ceiling hides the question's text; you need a higher ceiling, or the asker must publish at a lower capture level";
 
 /** Reports whether readers that ignore case could disagree on one of the names. @param {unknown} object @param {string[]} names */
 function hasTwoSpellings(object, names) {
@@ -39,14 +40,15 @@ export class Question {
 	#forget = () => {};
 	entry = /** @type {Entry} */ ({});
 
-	/** @param {Session} session @param {string} prompt @param {api.AskOptions} options */
-	constructor(session, prompt, { options = [], text = false, from, addressed = false, digestOptional = false, capture = "full", timeout = 3_600_000, run, step, cause }) {
+	/** @param {Session} session @param {string} prompt @param {api.AskOptions} given */
+	constructor(session, prompt, given) {
+		const { options = [], text = false, from, addressed = false, digestOptional = false, capture = "full", timeout = 3_600_000, run, step, cause } = given;
 		demand(isName(prompt) && prompt.trim() !== "", "the prompt must be a text");
 		demand(Array.isArray(options) && options.every(isName) && new Set(options).size === options.length, "options must be distinct, non-empty strings");
 		demand(options.length <= 16, "a question can have at most 16 options");
 		demand(!text || options.length === 0, "a question takes either options or text");
 		demand(from === undefined || (Array.isArray(from) && from.every((name) => isName(name) && !name.includes("*"))), "from must list exact names");
-		demand(from?.length !== 0, "from is empty, so nobody could answer; leave it out to let anybody answer");
+		demand(!("from" in given) || from?.length, "from names nobody; leave it out to let anybody answer");
 		demand(!addressed || from !== undefined, "an addressed question needs names in from");
 		demand(typeof digestOptional === "boolean", "digestOptional must be true or false");
 		demand(levels.indexOf(capture) > 0, "a question's capture must be metadata, redacted or full");
@@ -149,15 +151,13 @@ export class Question {
 	/** @param {Json} data an answer's @returns {Rejection | undefined} */
 	#checkDigests({ sluicedigests: digests, sluiceceiling: ceiling }) {
 		if (ceiling !== undefined && !levels.includes(ceiling)) return ["invalid", "data.sluiceceiling must be none, metadata, redacted or full"];
+		const published = digest(this.data);
+		const isList = Array.isArray(digests) && digests.length >= 1 && digests.length <= 64;
+		if (isList && digests.every((sent) => sent === published)) return undefined;
+		// For a reader who was not sent the text, another digest is no sign of a forgery (R2540).
+		if (levels.indexOf(ceiling ?? "full") < levels.indexOf(this.capture)) return ["invalid", textWithheld, "text-withheld"];
 		if (digests === undefined) return this.digestOptional ? undefined : ["invalid", digestMissing, "digest-missing"];
-		const valid = [digest(this.data)];
-		// A reader who may see the text never got the lowered form from the relay, so that would be a forgery (R2540).
-		if (levels.indexOf(ceiling) < levels.indexOf(this.capture)) {
-			const prompt = `${this.session.publisher.relay.agent} requests ${this.data.kind}`;
-			valid.push(digest({ ...this.data, prompt, options: this.data.options?.map(({ id }) => ({ id, label: id })) }));
-		}
-		const matches = Array.isArray(digests) && digests.length >= 1 && digests.length <= 64 && digests.every((sent) => valid.includes(sent));
-		return matches ? undefined : ["invalid", "the answer is not for the question that the agent asked", "question-differs"];
+		return ["invalid", "the answer is not for the question that the agent asked", "question-differs"];
 	}
 
 	/** @param {string} option @param {string} text @returns {{option: string, text: string} | Rejection} */
@@ -165,6 +165,8 @@ export class Question {
 		const offered = this.data.options?.map(({ id }) => id) ?? ["deny"];
 		const named = offered.find((id) => id === text) ?? offered.find((id) => id.toLowerCase() === text.toLowerCase());
 		if (option === "" && named !== undefined) return { option: named, text: "" };
+		// The text may be a condition, which nothing would enforce (R4965).
+		if (option === "allow" && text !== "") return ["invalid", "an Allow takes no text; allow without one, or deny and say what to change"];
 		if (option === "deny" || offered.includes(option)) return { option, text };
 		if (option === "" && text !== "" && this.data.kind === "permission") return { option: "deny", text };
 		if (option === "" && text !== "" && !this.data.options) return { option, text };

@@ -13,6 +13,9 @@ globalThis.fetch = async (/** @type {unknown} */ target) => {
 	requests.push(new URL(String(target)).searchParams.get("filter"));
 	return Response.json({ sessions: [], cursor: "c" });
 };
+Reflect.set(globalThis, "WebSocket", function refuse() {
+	throw new Error("no call here may connect");
+});
 
 /** Returns the options that an interface declares itself. @param {string} file @param {string} name */
 function declared(file, name) {
@@ -58,6 +61,8 @@ for (const filter of filters) {
 		await assert.rejects(sluice.watch({ filter, transport }).next(), { kind: "usage" });
 	}
 }
+// A lookup of approvers that finds nothing must not let anybody answer.
+await assert.rejects(sluice.session("s").ask("Deploy?", { from: undefined, timeout: 1 }), { kind: "usage", message: /^from / });
 assert.throws(() => connect({ url: "" }), { kind: "usage" });
 assert.equal(requests.length, 0);
 

@@ -14,6 +14,13 @@ _DIGEST_MISSING = (
     '"sluice control respond", pass the question to a client\'s command, '
     "or ask with digest_optional"
 )
+_TEXT_WITHHELD = (
+    "your capture ceiling hides the question's text; "
+    "you need a higher ceiling, or the asker must publish at a lower capture level"
+)
+_ALLOW_WITH_TEXT = (
+    "an Allow takes no text; allow without one, or deny and say what to change"
+)
 
 # The default of from_. It is not None, which a failed lookup of names may return.
 ANYBODY: Sequence[str] = []
@@ -54,7 +61,6 @@ class Question:
 
     def __init__(
         self,
-        agent: str,
         prompt: str,
         *,
         options: Sequence[str],
@@ -90,17 +96,13 @@ class Question:
             self._labels = {"allow": "Allow", "deny": "Deny"}
 
         self.data: Event = {"kind": self._kind, "prompt": prompt}
-        # What a reader gets whose ceiling hides the text (R249, R250).
-        lowered: Event = {"prompt": f"{agent} requests {self._kind}"}
         if labels := self._labels.items():
             self.data["options"] = [{"id": id, "label": label} for id, label in labels]
-            lowered["options"] = [{"id": id, "label": id} for id, _ in labels]
         if addressed:
             self.data["for"] = list(people)
         self.data["respond_via"] = ["control"]
         self.data["expires_at"] = timestamp(timeout + 1, "seconds")  # not too early
         self._digest = digest(decode(encode(self.data)))
-        self._lowered_digest = digest(decode(encode({**self.data, **lowered})))
 
     def check_sender(self, by: str) -> None:
         if self._people and by not in self._people:
@@ -130,6 +132,9 @@ class Question:
 
         if not option:
             option, text = self._option_for(text)
+        # The text may be a condition, which nothing would enforce (R4965).
+        if option == "allow" and text:
+            raise Rejection("invalid", _ALLOW_WITH_TEXT)
         takes_text = not self._labels
         if option in self._labels or (takes_text and text and not option):
             return Answer(option == "allow", option, text, by)
@@ -148,20 +153,21 @@ class Question:
         return ("deny" if text and self._kind == "permission" else ""), text
 
     def _check_digests(self, data: Event) -> None:
-        ceiling = data.get("sluiceceiling", "none")
+        ceiling = data.get("sluiceceiling", "full")
         if ceiling not in _LEVELS:
             raise Rejection("invalid", "data.sluiceceiling is not a capture level")
-        if "sluicedigests" not in data and not self._digest_optional:
-            raise Rejection("invalid", _DIGEST_MISSING, "digest-missing")
-        valid = [self._digest]
-        # Whoever could read the text must have seen it, not a blank repeat (R2540).
-        if _LEVELS.index(ceiling) < _LEVELS.index(self.capture):
-            valid.append(self._lowered_digest)
-        digests = data.get("sluicedigests", valid)
+        digests = data.get("sluicedigests", [])
         is_list = isinstance(digests, list) and 0 < len(digests) <= _MAX_DIGESTS
-        if not is_list or any(given not in valid for given in digests):
+        if is_list and all(given == self._digest for given in digests):
+            return
+        # For a reader who was not sent the text, another digest is no forgery (R2540).
+        if _LEVELS.index(ceiling) < _LEVELS.index(self.capture):
+            raise Rejection("invalid", _TEXT_WITHHELD, "text-withheld")
+        if "sluicedigests" in data:
             detail = "the answer is for another text than the question's"
             raise Rejection("invalid", detail, "question-differs")
+        if not self._digest_optional:
+            raise Rejection("invalid", _DIGEST_MISSING, "digest-missing")
 
 
 def _check_spelling(members: Event, *known: str) -> None:

@@ -200,11 +200,8 @@ func (r *round) end(a attempt) (decision string) {
 
 // realText returns what the reader must have seen of the question, or "" if they get no text.
 func (r *round) realText() string {
-	switch r.reader {
-	case "none":
+	if r.reader == "none" || r.reader == "metadata" {
 		return ""
-	case "metadata":
-		return r.asker + " requests permission" // R249
 	}
 	return r.command
 }
@@ -212,10 +209,7 @@ func (r *round) realText() string {
 // hasRealText reports whether the reader has seen the asker's text. A token that can read the
 // whole text may repeat it under a lower capture level, and the reader then sees all of it.
 func (r *round) hasRealText(shown string) bool {
-	if r.realText() == "" {
-		return false
-	}
-	return strings.Contains(shown, r.realText()) || strings.Contains(shown, r.command)
+	return r.reader != "none" && strings.Contains(shown, r.command)
 }
 
 func (r *round) note(format string, args ...any) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/exactjson"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/lib/exactjson"
 )
 
 // mayHaveArrived reports whether the agent may have a copy that it has not
@@ -27,7 +27,7 @@ func (t *commandConn) awaitOtherCopies(refusal error) {
 func (t *commandConn) doubts(m *message) bool {
 	t.rejections++
 	why := rejectionOf(m)
-	if t.rejections >= t.routed || why.differs || (why.Reason != "invalid" && why.Reason != "") {
+	if t.rejections >= t.routed || why.differs || why.withheld || (why.Reason != "invalid" && why.Reason != "") {
 		return false
 	}
 	t.awaitOtherCopies(fmt.Errorf("the agent says %s", client.Join("rejected", why.String())))
@@ -40,6 +40,7 @@ type rejection struct {
 	Detail   string `json:"detail"`
 	notAsked bool
 	differs  bool
+	withheld bool
 }
 
 func rejectionOf(m *message) (r rejection) {
@@ -48,6 +49,7 @@ func rejectionOf(m *message) (r rejection) {
 	_ = exactjson.Unmarshal(m.Data, &r)
 	r.notAsked = stringOf(attributes[aep.AttrReason]) == aep.ReasonNotAsked
 	r.differs = stringOf(attributes[aep.AttrReason]) == aep.ReasonQuestionDiffers
+	r.withheld = stringOf(attributes[aep.AttrReason]) == aep.ReasonTextWithheld
 	return r
 }
 

@@ -68,6 +68,8 @@ type Result struct {
 	Differs bool
 	// NotAsked says that it rejected an answer because the question is for others (R2545).
 	NotAsked bool
+	// Withheld says that it rejected an answer because the sender's ceiling hid the question (R2540).
+	Withheld bool
 	// Refusal is why a later copy of an Unanswered command was refused, or nil. An
 	// earlier copy may have been applied.
 	Refusal error
@@ -454,6 +456,7 @@ func (t *commandConn) acknowledged(ctx context.Context, m *message) (done bool, 
 		t.result.Reason = why.String()
 		t.result.Differs = why.differs
 		t.result.NotAsked = why.notAsked
+		t.result.Withheld = why.withheld
 		t.order.Decided(t.result)
 		return true, nil
 	}

@@ -33,6 +33,7 @@ const explanations = new Map([
 	["refused", "the agent did not say why"],
 ]);
 const notAsked = "the question is for other people; you can still stop the session";
+const textWithheld = "the question’s text is above the capture ceiling of the token that answered. That token needs a higher ceiling, or the asker must publish at a lower capture level";
 const questionDiffers = "the agent asked something other than the text that was shown, so it did not use the answer. Answer in the agent’s terminal";
 
 /** @type {Map<string, Command>} by ID */
@@ -91,6 +92,7 @@ const explain = (code, detail) => (code === "no-route" || !detail ? explanations
 /** Says why an agent has rejected a command, at any capture level. @param {AgentEvent} event */
 export function explainRejection({ sluicereason, data }) {
 	if (sluicereason === "question-differs") return questionDiffers;
+	if (sluicereason === "text-withheld") return textWithheld;
 	if (sluicereason === "question-closed") return "the question had closed before the answer arrived, so it was not applied";
 	if (sluicereason === "not-asked") return text(data?.detail) || notAsked;
 	return explain(text(data?.reason), text(data?.detail));

@@ -112,7 +112,7 @@ const operations = {
 	ask({ n, prompt, options, text, from, addressed, digest_optional: digestOptional, capture, timeout, run, step, cause, ...request }) {
 		const withdrawal = new AbortController();
 		questions.set(n, withdrawal);
-		return sessionOf(request).ask(prompt, { options, text, from, addressed, digestOptional, capture, timeout, run, step, cause, signal: withdrawal.signal }).finally(() => questions.delete(n));
+		return sessionOf(request).ask(prompt, { options, text, ...(from !== undefined && { from }), addressed, digestOptional, capture, timeout, run, step, cause, signal: withdrawal.signal }).finally(() => questions.delete(n));
 	},
 	abort: ({ target }) => questions.get(target)?.abort(),
 	command: ({ session, type, data, question, id, attributes, timeout }) => client.command(session, type, data, { question, id, attributes, timeout }),

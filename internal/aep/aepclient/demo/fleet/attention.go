@@ -31,21 +31,10 @@ type question struct {
 	byCommand bool     // it waits for the user
 	answered  bool     // the answer is published; the resolution is still due
 	granted   *bool    // set by the answer
-	digests   aep.Asked
+	rules     aep.Asked
 }
 
 func (q *question) wantsText() bool { return q.kind != "form" && q.options == nil }
-
-// isDeniedBy reports whether an answer is a denial, which is safe whatever its sender saw.
-func (q *question) isDeniedBy(w *answer) bool {
-	return w != nil && w.Option == "deny" && slices.Contains(q.options, w.Option)
-}
-
-type answer struct {
-	Option string                     `json:"option"`
-	Text   string                     `json:"text"`
-	Values map[string]json.RawMessage `json:"values"`
-}
 
 // field is an input of a form.
 type field struct {
@@ -113,7 +102,12 @@ func (a *agent) ask(s *scope, in *inquiry, granted *bool) {
 		d["expires_at"] = a.fleet.base.Add(a.now + open).UTC().Format(time.RFC3339)
 		b := a.emit(s, "attention.requested", more{subject: subject, severity: "notice", trace: true, cause: s.runID, data: d})
 		q.id = s.last
-		q.digests = aep.AskedIn(b)
+		// These agents run nothing, so other AEP programs, which send no digest, may answer them (R4810).
+		q.rules = aep.Asked{Kind: kind, Options: q.options, DigestOptional: true}
+		if slices.Contains(q.options, "deny") {
+			q.rules.Refusal = "deny"
+		}
+		q.rules.Published(b)
 		a.question = q
 		a.insert(a.ending(q, a.now+open)...)
 		return b
@@ -131,7 +125,7 @@ func (a *agent) ending(q *question, expires time.Duration) []task {
 			})
 		}}}
 	}
-	made := &answer{}
+	made := &aep.Answer{}
 	switch {
 	case q.kind == "form":
 		made.Values = map[string]json.RawMessage{"staged": json.RawMessage("true"), "percent": json.RawMessage("20")}
@@ -158,7 +152,7 @@ func (a *agent) ending(q *question, expires time.Duration) []task {
 }
 
 // answered returns the event that reports an answer.
-func (a *agent) answered(q *question, w *answer, via, cause string) []byte {
+func (a *agent) answered(q *question, w *aep.Answer, via, cause string) []byte {
 	q.answered = true
 	*q.granted = q.kind == "form" || w.Option == q.allow
 	if q.wantsText() {
@@ -275,25 +269,15 @@ func (a *agent) fields() []payload {
 	return out
 }
 
-// check returns what is wrong with an answer, or "".
-func (q *question) check(w *answer) string {
-	switch {
-	case w == nil:
-		return "no answer"
-	case q.kind == "form" && w.Values == nil:
+// checkForm returns what is wrong with the answer to a form, or "".
+func (q *question) checkForm(w aep.Answer) string {
+	if q.kind == "form" && w.Values == nil {
 		return "a form needs answer.values"
-	case q.kind == "form":
-		for _, f := range form {
-			if raw, present := w.Values[f.id]; present && !f.fits(raw) {
-				return f.id + " must be a " + f.kind
-			}
+	}
+	for _, f := range form {
+		if raw, present := w.Values[f.id]; present && !f.fits(raw) {
+			return f.id + " must be a " + f.kind
 		}
-	case q.wantsText():
-		if w.Text == "" {
-			return "the question needs answer.text"
-		}
-	case !slices.Contains(q.options, w.Option):
-		return "answer.option is not one of the options"
 	}
 	return ""
 }

@@ -2,13 +2,11 @@ package fleet
 
 import (
 	"container/heap"
-	"encoding/json"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/lib/exactjson"
+	"github.com/sluice-relay/sluice/codec/exactjson"
 )
 
 // Accepts are the commands that agents obey, as they declare it in their hello.
@@ -34,16 +32,14 @@ type command struct {
 	Cause   string      `json:"cause"`
 	Data    commandData `json:"data"`
 
+	text      []byte
 	sender    string // the grant that the relay named, or ""
 	rejection string // the value of aep.AttrReason, if any
 }
 
 type commandData struct {
-	Scope   string          `json:"scope"`
-	Reason  string          `json:"reason"`
-	Answer  *answer         `json:"answer"`
-	Digests json.RawMessage `json:"sluicedigests"`
-	Ceiling json.RawMessage `json:"sluiceceiling"`
+	Scope  string `json:"scope"`
+	Reason string `json:"reason"`
 }
 
 // Command passes a command to an agent at a time since the start. The resulting
@@ -54,11 +50,8 @@ func (f *Fleet) Command(at time.Duration, agent int, text []byte, sender string)
 	if agent < 0 || agent >= len(f.agents) {
 		return false
 	}
-	c := command{sender: sender}
+	c := command{text: slices.Clone(text), sender: sender}
 	wrong := exactjson.Unmarshal(text, &c)
-	if c.Type == typeRespond {
-		wrong = exactjson.UnmarshalUnique(text, new(command))
-	}
 	if c.ID == "" || c.Session == "" || c.Source == "" || !slices.Contains(Accepts(), c.Type) {
 		return false
 	}
@@ -75,7 +68,7 @@ func (f *Fleet) Command(at time.Duration, agent int, text []byte, sender string)
 }
 
 // take plans the response to a command. malformed is set if a member has the
-// wrong type, or if an answer repeats one.
+// wrong type.
 func (a *agent) take(c *command, malformed error) bool {
 	key := c.Source + "\x00" + c.ID
 	ack, again := a.acks[key]
@@ -95,7 +88,7 @@ func (a *agent) take(c *command, malformed error) bool {
 	// accepted, its effects precede later commands.
 	a.urgent = append(a.urgent, a.actingFor(c, task{do: func() []byte {
 		reason := "invalid"
-		detail := "a member is repeated or has the wrong type"
+		detail := "a member has the wrong type"
 		var follow []task
 		if malformed == nil {
 			reason, detail, follow = a.obey(c, s)
@@ -182,22 +175,19 @@ func (a *agent) respond(c *command, s *scope) (reason, detail string, follow []t
 	if q == nil || q.answered || q.scope != s || (c.Subject != q.id && c.Cause != q.id) {
 		return "invalid", "there is no such open request", nil
 	}
-	err := q.digests.CheckAt(c.Data.Digests, c.Data.Ceiling)
-	// These agents run nothing, and other AEP programs, which send no digest, may answer them (R4810).
-	if err != nil && !errors.Is(err, aep.ErrDigestMissing) && !q.isDeniedBy(c.Data.Answer) {
-		if errors.Is(err, aep.ErrQuestionDiffers) {
-			c.rejection = aep.ReasonQuestionDiffers
-		}
-		return "invalid", err.Error(), nil
+	given, err := q.rules.Check(c.text, c.sender, aep.NoCeiling)
+	if err != nil {
+		reason, c.rejection = aep.RejectionOf(err)
+		return reason, err.Error(), nil
 	}
-	if wrong := q.check(c.Data.Answer); wrong != "" {
+	if wrong := q.checkForm(given); wrong != "" {
 		return "invalid", wrong, nil
 	}
 	a.plan = slices.DeleteFunc(a.plan, func(t task) bool { return t.question })
 	answered := ""
 	return "", "", []task{
 		{do: func() []byte {
-			b := a.answered(q, c.Data.Answer, "control", c.ID)
+			b := a.answered(q, &given, "control", c.ID)
 			answered = s.last
 			return b
 		}},

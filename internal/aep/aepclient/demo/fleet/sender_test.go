@@ -87,10 +87,14 @@ func TestOnlyAClearAnswerToTheShownTextAllows(t *testing.T) {
 	r.sender = "bob"
 	for i, answer := range []string{
 		`{"option":"allow"}` + unseen, `{"option":"allow"},"sluiceceiling":1`,
-		`{"option":"deny","Option":"allow"}`, `{"option":"deny","option":"allow"}`, `{"Option":"allow"}`,
+		`{"option":"deny","Option":"allow"}`, `{"option":"deny","option":"allow"}`, `{"Option":"allow"}`, `{"option":"allow","text":"only 80"}`,
 	} {
 		r.send(typeRespond, fmt.Sprint("c", i), q.Session, q.ID, `{"answer":`+answer+`}`)
 		r.wantBy("bob", "control.rejected")
+	}
+	r.send(typeRespond, "blind", q.Session, q.ID, `{"answer":{"option":"allow"}`+strings.Replace(unseen, "full", "metadata", 1)+`}`)
+	if e := r.wantBy("bob", "control.rejected")[0]; !strings.Contains(e.text, aep.ReasonTextWithheld) {
+		t.Errorf("%s", e.text)
 	}
 	r.send(typeRespond, "denial", q.Session, q.ID, `{"answer":{"option":"deny"}`+unseen+`}`)
 	r.wantBy("bob", "control.accepted", "attention.answered", "attention.resolved")

@@ -59,8 +59,11 @@ export async function aCeilingLeavesAWorkingBoard() {
 	await awaitText(card(page, question), "coder requests permission");
 	for (const text of ["$3.00", "2K tokens"]) await awaitText(page.locator("#usage-today"), text);
 	await press(button(card(page, question), "Allow"));
-	const { data } = await agent.nextCommand();
+	const { id, data } = await agent.nextCommand();
 	assert.deepEqual([data.answer, data.sluiceceiling], [{ option: "allow" }, "metadata"]);
+	session.emit("control.rejected", { reason: "invalid" }, { cause: id, sluicereason: "text-withheld" });
+	await awaitText(card(page, question), /higher ceiling.*lower capture level/);
+	assert.equal(await button(card(page, question), "Allow").count(), 1, "it is no conflict");
 	await page.evaluate(() => (location.hash = "session=s1&fleet=blue"));
 	await awaitText(page.locator("#entries .tool", { hasText: "Bash" }), /exit.* 3/i);
 	assert.doesNotMatch((await page.content()) + frames.join(), /hidden (input|output|note|reply|title|command|details)/);
