@@ -268,7 +268,7 @@ function addNote(folding, entry, previous) {
 		if (call) call.isHeld = true;
 		touch(folding, call);
 		folding.pause = event;
-	} else if (phase === "resumed" || event.type === "session.ended") {
+	} else if (phase === "resumed" || event.type === "run.cancelled" || event.type === "session.ended") {
 		endPause(folding);
 	}
 	const subagent = event.type === "run.started" && subagents.get(event.cause);

@@ -4,7 +4,7 @@
 import { addressOf } from "./address.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { earlierDays } from "./earlier.mjs";
-import { failureOf } from "./lastrun.mjs";
+import { failureOf, knownPauseTime } from "./lastrun.mjs";
 import { nameOf } from "./names.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { isMine, now, perRow, stateOf } from "./rows.mjs";
@@ -192,7 +192,7 @@ function showRow(item, row, namesProject) {
 	showState(find(".state", item), state, state === "active" ? row.tool : "");
 	showWho(find(".who", item), row, namesProject);
 	setText(find(".amount", item), spending([row]).cost);
-	setText(find("time", item), age(row.since));
+	setText(find("time", item), age(state === "paused" ? knownPauseTime(row) : row.since));
 }
 
 /** Shows warnings and the person whole, and as much of the rest as fits. @param {HTMLElement} element @param {Row} row @param {boolean} namesProject */

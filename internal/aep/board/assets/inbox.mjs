@@ -42,7 +42,7 @@ const hasMadeWay = (question) => behindOpen.has(question) && isDone(question);
 
 /** @param {Question} question */
 function staysFor(question) {
-	if (!question.attempts.length) return othersStay;
+	if (!question.attempts.length) return question.lookup === "reading" ? unclearStays : othersStay;
 	return outcomeOf(question)?.tone === "good" ? ownStays : unclearStays;
 }
 
@@ -91,7 +91,8 @@ function sweep(ignoresAim) {
 		if (!question.closedAt) continue;
 		const card = cards.get(question.key);
 		const isWatched = question.attempts.length > 0 || (card && isOnScreen(card));
-		if (isWatched && performance.now() - question.closedAt < staysFor(question)) continue;
+		const shownAt = Math.max(question.closedAt, question.readAt ?? 0);
+		if (isWatched && performance.now() - shownAt < staysFor(question)) continue;
 		if (card && !ignoresAim && isHeld(card)) continue;
 		questions.delete(question.key);
 		if (card?.contains(document.activeElement)) {

@@ -15,7 +15,7 @@ import { capital, causeOf, reasonWords, replyOf, replyTypes } from "./words.mjs"
  * @typedef {object} Account What a run's end has to say.
  * @property {string} [reply] the reply, or the cause of the failure or the stop
  * @property {string} [by] "by NAME", if a teammate has stopped or paused it
- * @property {string} [time] of a pause
+ * @property {string} [time] of a pause, or of the stop of `sluice ask`
  * @property {"withheld" | "empty" | "gone" | "unread"} [lack] why there is none
  */
 
@@ -67,10 +67,22 @@ export const accountOf = (row) => lookUp(runKey(row), async () => {
 export const pauseKey = ({ fleet, session }) => `paused${keyOf(fleet, session)}`;
 
 /** Is accountOf for a paused session. @param {Row} row */
-export const pauseOf = (row) => lookUp(pauseKey(row), async () => {
-	const { events: [pause] } = await sessionEvents(row, { filter: JSON.stringify({ type: "progress.status", subject: "paused" }), last: "1" });
-	return pause ? { by: teammateOf(row, pause), time: pause.time } : {};
-});
+export const pauseOf = (row) => lookUp(pauseKey(row), () => readPhase(row, "paused"));
+
+/** Returns when a session was paused, if pauseOf has read that. A row's `since` is older than its pause. @param {Row} row */
+export const knownPauseTime = (row) => lookups.get(pauseKey(row))?.account?.time ?? "";
+
+/** Reports whether a row is a call of `sluice ask` that has ended. It has no run to say how (R2250). @param {Row} row */
+export const isEndedAsk = (row) => row.agent === "ask" && row.state === "ended" && !row.last_run;
+
+/** Is accountOf for such a call. @param {Row} row */
+export const stopOf = (row) => lookUp(runKey(row), () => readPhase(row, "stopped"));
+
+/** Reads who has last brought a session into a phase, and when. @param {Row} row @param {string} subject @returns {Promise<Account>} */
+async function readPhase(row, subject) {
+	const { events: [status] } = await sessionEvents(row, { filter: JSON.stringify({ type: "progress.status", subject }), last: "1" });
+	return status ? { by: teammateOf(row, status), time: status.time } : {};
+}
 
 /** Forgets who has paused a session, or any: a row does not tell one pause from the next. @param {Row} [row] */
 export function forgetPause(row) {

@@ -5,6 +5,7 @@ import { noteEffect, noteRefusal, resendCommands } from "./commands.mjs";
 import { readCredential } from "./credential.mjs";
 import { forgetDrafts } from "./drafts.mjs";
 import { load, noteEvent, past, subscribe, subscription } from "./history.mjs";
+import { lookUpAllOutcomes, noteInstruction } from "./instructions.mjs";
 import { forgetPause } from "./lastrun.mjs";
 import { connect, disconnect, drop, send, succeeded } from "./link.mjs";
 import { closeOutdated } from "./notices.mjs";
@@ -13,7 +14,7 @@ import { drawHiddenPage, drawPage, markLost, navigate, outdatedText } from "./pa
 import { onPaint, paintNow, repaint } from "./paint.mjs";
 import { endingTypes, noteEnding } from "./questions.mjs";
 import { beginSnapshot, endSnapshot, putRow, relay, removeRow, rows } from "./rows.mjs";
-import { askForToken, endAccess, onSignIn, showAccount } from "./signin.mjs";
+import { askForToken, endAccess, noteAccepted, onSignIn, showAccount } from "./signin.mjs";
 import { endedBecause, placeToken, setToken, token } from "./token.mjs";
 import { noteUsage, renewTotals } from "./totals.mjs";
 import { placeKey, record } from "./wire.mjs";
@@ -23,7 +24,7 @@ import { placeKey, record } from "./wire.mjs";
 // Rows come in a burst with each tick, and are drawn together.
 const rowDelay = 200;
 const questionDelay = 20;
-const commandResults = ["control.accepted", "control.rejected", "x.sluice.instruction.dropped"];
+const commandResults = ["control.accepted", "control.rejected", "x.sluice.instruction.delivered", "x.sluice.instruction.dropped"];
 
 const resumedToken = token; // from an earlier visit
 
@@ -47,10 +48,12 @@ function received(message) {
 		case "snapshot.end":
 			endSnapshot();
 			succeeded();
+			noteAccepted();
 			renewNotify();
 			closeOutdated();
 			renewTotals();
 			forgetPause();
+			lookUpAllOutcomes();
 			return repaint();
 		case "row": {
 			const row = /** @type {Row & {type: string}} */ (message);
@@ -76,7 +79,7 @@ function received(message) {
 			return failed(/** @type {Refusal} */ (message));
 	}
 	if (!message.type.includes(".")) return;
-	for (const note of [noteEffect, noteEnding, noteEvent]) note(/** @type {AgentEvent} */ (message));
+	for (const note of [noteEffect, noteInstruction, noteEnding, noteEvent]) note(/** @type {AgentEvent} */ (message));
 }
 
 /** Shows the connection as lost, and returns what takes that back. */
@@ -157,9 +160,9 @@ onSignIn(start);
 addEventListener("hashchange", () => (adoptToken() === "new" ? location.reload() : navigate()));
 document.addEventListener("visibilitychange", () => document.hidden || paintNow());
 setInterval(() => document.hidden || repaint(), 1000); // ages, and closed cards
-if (endedBecause) history.replaceState(null, "");
+if (endedBecause !== undefined) history.replaceState(null, "");
 const adopted = adoptToken();
 placeToken();
 navigate();
-if (endedBecause && adopted === "none") signOut(endedBecause);
+if (endedBecause !== undefined && adopted === "none") signOut(endedBecause);
 else if (adopted !== "bad") start();

@@ -31,6 +31,7 @@ import { count } from "./words.mjs";
  * @property {Command[]} attempts this page's latest answers
  * @property {Ending} [ending] what a request has found, if live events could be another fleet's
  * @property {"reading" | "done"} [lookup] of its ending, once that has been requested
+ * @property {number} [readAt] when that request ended, by performance.now()
  */
 
 /** @typedef {Partial<Record<string, AgentEvent>>} Ending The events that end a question, by type. */
@@ -162,7 +163,14 @@ function update(question, isListed) {
 	// If only its wait has changed, it must not look closed.
 	if (hasSuccessor && !question.disputed && !question.attempts.length) questions.delete(question.key);
 	const isOverdue = question.closedAt && performance.now() - question.closedAt > endingWithin;
-	if (isOverdue && (question.attempts.length || question.ending) && !endingOf(question)["attention.resolved"]) void fetchEnding(question);
+	if (isOverdue && lacksEnding(question)) void fetchEnding(question);
+}
+
+/** Reports whether the page lacks an event that says how a question has ended. @param {Question} question */
+function lacksEnding(question) {
+	const { "attention.answered": answered, "attention.resolved": resolved, "attention.timeout": timeout } = endingOf(question);
+	if (resolved) return resolved.data?.resolution === "answered" && !answered;
+	return !timeout || question.attempts.length > 0;
 }
 
 /** Reads a question that is too large for its row (R60). @param {Question} question */
@@ -185,6 +193,7 @@ async function fetchEnding(question) {
 		else noteEnding(event);
 	}
 	question.lookup = "done";
+	question.readAt = performance.now();
 	repaint();
 }
 

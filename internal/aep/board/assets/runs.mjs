@@ -4,17 +4,17 @@
 
 import { addressOf } from "./address.mjs";
 import { clear, isCleared } from "./cleared.mjs";
-import { newCommand, problemOf, sendCommand } from "./commands.mjs";
+import { newCommand, sendCommand } from "./commands.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { visible } from "./format.mjs";
 import { showInstruction, takeInstruction } from "./instructions.mjs";
-import { accountOf, hasFailed, lastRun, pauseKey, pauseOf, runKey } from "./lastrun.mjs";
+import { accountOf, hasFailed, isEndedAsk, lastRun, pauseKey, pauseOf, runKey, stopOf } from "./lastrun.mjs";
 import { nameOf } from "./names.mjs";
 import { paintNow } from "./paint.mjs";
 import { showReply } from "./reply.mjs";
 import { codingTools, isForOthers, isMine, perRow, relay } from "./rows.mjs";
 import { isAiming } from "./runguard.mjs";
-import { progressOf, sayType } from "./steer.mjs";
+import { sayType, showResult } from "./steer.mjs";
 import { listed } from "./pairs.mjs";
 import { onlyReports, placeKey } from "./wire.mjs";
 import { age, capital, fleetName, joined, number, ownerOf, reasonWords } from "./words.mjs";
@@ -50,12 +50,15 @@ function needsPerson(row) {
 	return isNews && !row.parent && !isCleared(row);
 }
 
-const endedAt = perRow((row) => Date.parse(row.last_run?.time ?? "") || 0);
+const endedAt = perRow((row) => Date.parse(row.last_run?.time ?? row.since) || 0);
 
-/** Reports whether the user's session is paused or stopped. Only its events say by whom. @param {Row} row */
+/** @param {Row} row */
+const mayBeStopped = (row) => lastRun(row)?.outcome === "cancelled" || isEndedAsk(row);
+
+/** Reports whether the user's session is paused, or may be stopped. Only its events say by whom. @param {Row} row */
 function isInterrupted(row) {
 	if (isForOthers(row)) return false;
-	return row.paused || (lastRun(row)?.outcome === "cancelled" && !row.parent && !isCleared(row));
+	return row.paused || (mayBeStopped(row) && !row.parent && !isCleared(row));
 }
 
 /** @param {Row} row */
@@ -65,13 +68,16 @@ const isHeld = (row) => !!row.paused && !isForOthers(row);
 const entryKey = (row) => (isHeld(row) ? pauseKey(row) : runKey(row));
 
 /** @param {Row} row */
-const storyOf = (row) => (isHeld(row) ? pauseOf(row) : accountOf(row));
+function storyOf(row) {
+	if (isHeld(row)) return pauseOf(row);
+	return isEndedAsk(row) ? stopOf(row) : accountOf(row);
+}
 
 /** @param {Row} row */
 function outcomeOf(row) {
 	if (isHeld(row)) return "Paused";
 	if (hasFailed(row)) return "Failed";
-	return lastRun(row)?.outcome === "cancelled" ? "Stopped" : "Finished";
+	return mayBeStopped(row) ? "Stopped" : "Finished";
 }
 
 /** Puts the user's own first. Among those, a day's good news must not bury the night's bad news. @param {Row} row */
@@ -89,10 +95,16 @@ function ranked() {
 		.map(({ row }) => row);
 }
 
+/** Returns the interrupted rows in two lists, so that answered calls of `sluice ask` take no lookups from stopped runs. @param {Row[]} all */
+function interruptions(all) {
+	const interrupted = all.filter(isInterrupted);
+	return [interrupted.filter(isEndedAsk), interrupted.filter((row) => !isEndedAsk(row))];
+}
+
 /** Returns the rows that belong in the inbox, in order. */
 function candidates() {
 	const all = ranked();
-	const byTeammates = all.filter(isInterrupted).slice(0, maxRuns).filter((row) => storyOf(row)?.by);
+	const byTeammates = interruptions(all).flatMap((rows) => rows.slice(0, maxRuns)).filter((row) => storyOf(row)?.by);
 	// A pause that is the user's own leaves the run before it in the inbox.
 	return all.filter((row) => byTeammates.includes(row) || needsPerson(row))
 		.map((row) => (!row.paused || byTeammates.includes(row) ? row : { ...row, paused: false }));
@@ -166,8 +178,7 @@ function showRun(card, run, current) {
 	setText(find("time", card), ago && `${ago} ago`);
 	setText(find(".who", card), joined(row.project, fleetName(row.fleet), ownerOf(row)));
 	showBox(card, run, isHeld(row) ? undefined : sayType(current));
-	setText(find(".result", card), progressOf(run.attempts, current));
-	find(".result", card).classList.toggle("error", problemOf(run.attempts) !== "");
+	showResult(find(".result", card), row, run.attempts, current);
 	const resume = /** @type {HTMLButtonElement} */ (find(".resume", card));
 	resume.hidden = !isHeld(row) || !relay.mayControl || !current?.commands?.includes("control.resume");
 	resume.disabled = !relay.live || !current?.paused;
@@ -202,6 +213,6 @@ function clearRuns(keys) {
 // It clears the earlier runs too, but none that is still to appear, and no pause.
 find("#runs-clear").onclick = () => {
 	const earlier = candidates().slice(maxRuns);
-	const unread = ranked().filter(isInterrupted).slice(maxRuns); // they would take the place of the stopped runs on show
+	const unread = interruptions(ranked()).flatMap((rows) => rows.slice(maxRuns)); // they would take the place of the stopped runs on show
 	clearRuns([...shown.map((run) => run.row), ...earlier, ...unread].filter((row) => !isHeld(row)).map(runKey).reverse());
 };

@@ -8,7 +8,7 @@ import { showState } from "./fleet.mjs";
 import { keepingPlace } from "./following.mjs";
 import { askForEarlier, beginsLate, inOrder, isShort, loadEarlier, retry } from "./history.mjs";
 import { failureText, showHoles, unreadAfter } from "./holes.mjs";
-import { accountOf, failureOf, hasFailed } from "./lastrun.mjs";
+import { accountOf, failureOf, hasFailed, pauseOf } from "./lastrun.mjs";
 import { nameAt, nameOf } from "./names.mjs";
 import { paintNow } from "./paint.mjs";
 import { markRepeats } from "./repeats.mjs";
@@ -44,7 +44,7 @@ export function showSession(past) {
 		markRepeats(folding, past.place);
 		showHeading(past, row ?? remembered);
 	});
-	showSteering(row, entries);
+	showSteering(past.place, row, entries);
 }
 
 /** @param {History} past @param {Row | undefined} row */
@@ -52,7 +52,9 @@ function showHeading(past, row) {
 	setText(find("#session-title"), row ? nameOf(row) : nameFrom(past.place, inOrder(past)));
 	setText(find("#session-id"), past.place.session);
 	setText(find("#session-failure"), row && hasFailed(row) ? failureOf(row, excerpt(accountOf(row)?.reply).replace(/\s+/g, " ") || undefined) : "");
-	showState(find("#session-state"), row ? stateOf(row) : "not listed", row && age(row.since));
+	const state = row ? stateOf(row) : "not listed";
+	const since = row && state === "paused" ? pauseOf(row)?.time : row?.since;
+	showState(find("#session-state"), state, age(since ?? ""));
 	showFacts(past.place, row);
 }
 

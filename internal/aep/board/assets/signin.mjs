@@ -9,6 +9,8 @@ import { forgetToken, isKept, isTokenOutdated, keepToken, placeToken, setToken, 
 
 const signOuts = new BroadcastChannel(`sluice-board-sign-out:${location.pathname}`);
 
+let keepsOnceAccepted = false;
+
 /** @param {string} selector */
 const input = (selector) => /** @type {HTMLInputElement} */ (find(selector));
 
@@ -17,19 +19,22 @@ function forgetSignIn() {
 	forgetDrafts();
 }
 
-/** A new document holds nothing of the fleet. */
-const startAfresh = () => location.replace(location.pathname + location.search);
-
-/** Drops the token and all that it has read. The next document says why. @param {string} endedBecause */
-export function endAccess(endedBecause) {
+/**
+ * Drops the token and all that it has read. The next document says why, and asks for a token even if the device keeps another.
+ * @param {string} endedBecause @param {string} [address] of that document
+ */
+export function endAccess(endedBecause, address) {
 	forgetSignIn();
 	document.body.hidden = true;
-	history.replaceState({ endedBecause }, "");
+	history.replaceState({ endedBecause }, "", address);
 	location.reload();
 }
 
+const startAfresh = () => endAccess("", location.pathname + location.search);
+
 /** Drops the token, and asks for one. @param {string} problem */
 export function askForToken(problem) {
+	keepsOnceAccepted = false;
 	forgetSignIn();
 	void endSignedOutDevice();
 	find("#sign-in").hidden = false;
@@ -43,6 +48,14 @@ export function showAccount() {
 	input("#keep").checked = isKept();
 }
 
+/** Keeps the token if the form has asked for that. Before the relay has accepted it, a typing error would replace a good one. */
+export function noteAccepted() {
+	if (!keepsOnceAccepted) return;
+	keepsOnceAccepted = false;
+	keepToken(true);
+	showAccount();
+}
+
 /** @param {() => void} signedIn */
 export function onSignIn(signedIn) {
 	find("#sign-in").onsubmit = (event) => {
@@ -51,7 +64,7 @@ export function onSignIn(signedIn) {
 		input("#token").value = "";
 		if (given.token === undefined) return askForToken(given.problem);
 		setToken(given.token);
-		if (input("#token-keep").checked) keepToken(true);
+		keepsOnceAccepted = input("#token-keep").checked;
 		find("#sign-in").hidden = true;
 		signedIn();
 	};
@@ -73,16 +86,12 @@ input("#keep").onchange = () => {
 find("#sign-out").onclick = async () => {
 	const ended = signInID();
 	forgetSignIn();
-	keepToken(false);
 	signOuts.postMessage(ended);
 	await endSignedOutDevice();
 	startAfresh();
 };
 signOuts.addEventListener("message", ({ data }) => {
-	if (data !== signInID()) return;
-	forgetSignIn();
-	document.body.hidden = true;
-	startAfresh();
+	if (data === signInID()) startAfresh();
 });
 
 // Another tab may have begun or ceased to keep this tab's token.

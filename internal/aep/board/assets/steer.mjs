@@ -4,21 +4,23 @@ import "./composing.mjs";
 import { newCommand, problemOf, sendCommand } from "./commands.mjs";
 import { find, setText } from "./dom.mjs";
 import { runToStop } from "./entries.mjs";
-import { showInstruction, takeInstruction, wasDropped } from "./instructions.mjs";
+import { dropNote, isDrop, lookUpOutcomes, showInstruction, takeInstruction } from "./instructions.mjs";
 import { repaint } from "./paint.mjs";
+import { guardPresses } from "./pressguard.mjs";
 import { codingTools, isForOthers, relay } from "./rows.mjs";
-import { aimStop, isLateStop } from "./stopguard.mjs";
-import { placeKey, remember, text } from "./wire.mjs";
+import { placeKey, remember } from "./wire.mjs";
 
 /** @import {Command} from "./commands.mjs" */
 /** @import {Entry} from "./entries.mjs" */
-/** @import {AgentEvent, Row} from "./wire.mjs" */
+/** @import {AgentEvent, Place, Row} from "./wire.mjs" */
 
 const effects = new Map([["control.cancel", "Stopped."], ["control.pause", "Paused."], ["control.resume", "Resumed."]]);
 const openToAll = ["control.cancel", "control.pause"]; // whoever owns the session
 const maxAttempts = 8;
 const maxSessions = 64;
 const message = /** @type {HTMLTextAreaElement} */ (find("#say-text"));
+const stopGuard = guardPresses(find("#stop"));
+const pauseGuard = guardPresses(find("#pause"));
 
 let shown = ""; // the session that the controls belong to
 /** @type {Map<string, Command[]>} each session's latest command, and those of its type just before it */
@@ -36,15 +38,24 @@ function isInEffect({ type, run }, outcome, row) {
 }
 
 /** Says what has become of the latest command, if there is one. @param {Command[]} tried oldest first @param {Row | undefined} row its session now */
-export function progressOf(tried, row) {
+function progressOf(tried, row) {
 	const latest = tried.at(-1);
 	if (!latest) return "";
 	const { state, outcome, event } = latest;
-	if (wasDropped(latest)) return `The message was dropped: ${text(outcome?.data?.reason) || "no reason was given"}.`;
-	if (outcome && !isInEffect(event, outcome, row)) return "";
+	if (outcome && (isDrop(outcome) || !isInEffect(event, outcome, row))) return "";
 	if (outcome?.data?.dialog === true) return "Stopped. Its terminal still shows a dialog; a Yes there runs that one call.";
 	if (outcome) return effects.get(event.type) ?? "Delivered.";
 	return problemOf(tried) || (state === "sending" ? "Sending…" : "Accepted. Waiting for the agent to act…");
+}
+
+/**
+ * Says what has become of a session's latest command, and of an instruction that was dropped.
+ * @param {HTMLElement} element @param {Place} place @param {Command[]} tried oldest first @param {Row | undefined} row the session now
+ */
+export function showResult(element, place, tried, row) {
+	const dropped = dropNote(place);
+	setText(element, `${progressOf(tried, row)} ${dropped}`.trim());
+	element.classList.toggle("error", problemOf(tried) !== "" || dropped !== "");
 }
 
 /** Returns the commands that a session's agent takes now, if the token may send any. @param {Row | undefined} row */
@@ -60,14 +71,15 @@ function offer(selector, isShown) {
 	element.hidden = !isShown;
 }
 
-/** @param {Row | undefined} row @param {Entry[]} entries */
-export function showSteering(row, entries) {
-	const key = row ? placeKey(row) : "";
+/** @param {Place} place @param {Row | undefined} row @param {Entry[]} entries */
+export function showSteering(place, row, entries) {
+	const key = placeKey(place);
 	if (key !== shown) {
 		// The page gets no outcomes of a session that it has left, so only failures are worth a word on her return.
 		const left = attemptsBySession.get(shown)?.at(-1);
-		if (left?.state === "accepted" && !wasDropped(left)) attemptsBySession.delete(shown);
+		if (left?.state === "accepted") attemptsBySession.delete(shown);
 		shown = key;
+		void lookUpOutcomes(place);
 		offer("#ending", false);
 	}
 	const attempts = attemptsBySession.get(key) ?? [];
@@ -80,16 +92,18 @@ export function showSteering(row, entries) {
 	// The adapter cannot end a coding tool's session (R2168).
 	const mayEnd = !!row && row.state !== "idle" && !codingTools.has(row.agent);
 	const mayStop = accepted.includes("control.cancel") && (!!run || mayEnd);
-	aimStop(key, run);
+	stopGuard.aim(key, run);
+	pauseGuard.aim(key, row && toggle);
+	showInstruction(message, place);
+	const hasBox = say !== undefined || message.value !== ""; // what cannot be sent can still be copied
 	if (!mayStop || run) offer("#ending", false);
 	offer("#pause", accepted.includes(toggle));
 	offer("#stop", mayStop);
-	offer("#say", say !== undefined);
-	offer("#steer", accepted.includes(toggle) || mayStop || say !== undefined);
-	for (const button of find("#steer").querySelectorAll("button")) button.disabled = !relay.live;
+	offer("#say", hasBox);
+	offer("#steer", accepted.includes(toggle) || mayStop || hasBox);
+	for (const button of find("#steer").querySelectorAll("button")) button.disabled = !relay.live || (!say && find("#say").contains(button));
 	setText(find("#pause"), row?.paused ? "Resume" : "Pause");
-	setText(find("#steer-result"), progressOf(attempts, row));
-	find("#steer-result").classList.toggle("error", problemOf(attempts) !== "");
+	showResult(find("#steer-result"), place, attempts, row);
 	if (!row) return;
 
 	/** @param {Command} next */
@@ -101,10 +115,12 @@ export function showSteering(row, entries) {
 	};
 	/** @param {string} type @param {object} [fields] */
 	const command = (type, fields) => attempt(newCommand(type, { session: row.session, ...fields }));
-	find("#pause").onclick = () => command(toggle);
+	find("#pause").onclick = (click) => {
+		if (!pauseGuard.isLate(click)) command(toggle);
+	};
 	find("#end").onclick = () => command("control.cancel", { data: { scope: "session" } });
 	find("#stop").onclick = (click) => {
-		if (isLateStop(click)) return;
+		if (stopGuard.isLate(click)) return;
 		if (run) return command("control.cancel", { run, data: { scope: "run" } });
 		offer("#ending", true);
 		find("#end-cancel").focus();
@@ -113,7 +129,6 @@ export function showSteering(row, entries) {
 		event.preventDefault();
 		if (say && message.value.trim()) attempt(takeInstruction(message, row, say));
 	};
-	showInstruction(message, row);
 }
 
 message.addEventListener("keydown", (pressed) => {

@@ -16,10 +16,10 @@ export function stored(use) {
 
 const storedToken = () => stored(() => sessionStorage.getItem(key) ?? localStorage.getItem(key)) ?? "";
 
-/** Why the sign-in of the tab's previous document has ended, if the relay ended it. @type {string} */
-export const endedBecause = stored(() => history.state?.endedBecause) ?? "";
+/** Why the sign-in of the tab's previous document has ended, if it has. It is empty after a sign-out. @type {string | undefined} */
+export const endedBecause = stored(() => history.state?.endedBecause);
 
-export let token = endedBecause ? "" : storedToken();
+export let token = endedBecause === undefined ? storedToken() : "";
 
 /** Tells sign-ins apart without revealing their tokens. */
 export const signInID = () => digest({ token });
@@ -44,13 +44,14 @@ export function setToken(value) {
 	placeToken();
 }
 
-/** @param {boolean} keep */
+/** Starts or ceases to keep this tab's token. Only starting replaces another tab's. @param {boolean} keep */
 export function keepToken(keep) {
-	stored(() => (keep ? localStorage.setItem(key, token) : localStorage.removeItem(key)));
+	if (keep) stored(() => localStorage.setItem(key, token));
+	else if (isKept()) stored(() => localStorage.removeItem(key));
 	placeToken();
 }
 
 export function forgetToken() {
-	if (isKept()) keepToken(false);
+	keepToken(false);
 	setToken("");
 }

@@ -221,6 +221,10 @@ func TestBoard(t *testing.T) {
 
 	run("typedTextStays", access)
 	run("undeliveredInstructionsReturn", access) // R2160
+	run("queuedInstructionsReturn", access)      // R2160
+	run("aDoubleTapOnlyPauses", access)          // R4366
+	run("aMissedEndingIsRead", access)           // R4034
+	run("latestLeavesAFormFree", access)         // R2834
 	run("pastedLinesStayLines", access)
 	run("aReasonIsOfferedOnlyIfItArrives", access) // R2150
 	run("resultsGoWithTheState", access)
@@ -249,6 +253,7 @@ func TestBoard(t *testing.T) {
 	run("aCeilingLeavesAWorkingBoard", access) // R247, R4930
 	run("signingIn", access)
 	run("signingOutEndsEveryTab", access)
+	run("theBannerLeavesSignOutFree", access)
 	run("aRevokedSignInKeepsNothing", testrelay.Access(t, grants))
 	run("joiningWithAnInvitation", access)
 	run("deviceIsNotified", append(trust, access)...)    // R2230, R2232, R2233, R2234, R2235, R2236

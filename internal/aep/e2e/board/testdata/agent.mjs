@@ -68,14 +68,20 @@ class Connection {
 	}
 
 	/**
-	 * Starts a session and its run.
+	 * Starts a session without a run.
 	 * @param {string} session
 	 * @param {object} [members] replace those of all its events
 	 * @param {object} [data] of session.started
 	 */
+	open(session, members, data) {
+		const opened = new Session(this, { session, ...members });
+		opened.emit("session.started", data, { run: undefined });
+		return opened;
+	}
+
+	/** Starts a session and its run. @type {Connection["open"]} */
 	start(session, members, data) {
-		const started = new Session(this, { session, ...members });
-		started.emit("session.started", data, { run: undefined });
+		const started = this.open(session, members, data);
 		started.emit("run.started");
 		return started;
 	}

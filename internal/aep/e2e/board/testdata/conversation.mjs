@@ -129,6 +129,15 @@ export async function callsHaveTrueOutcomes() {
 	for (const command of ["wipe", "push", "reset"]) await expect(command, "denied");
 	await expect("curl", "denied · by a policy");
 	await expect("compile", "no result");
+
+	// A stop ends a pause, which the end of a run does not.
+	session.emit("progress.status", undefined, { subject: "paused" });
+	session.emit("run.finished");
+	session.emit("tool.requested", { tool: { name: "Bash" }, args: { command: "held" } }, { run: "r2" });
+	await expect("held", "paused");
+	session.emit("run.cancelled", undefined, { run: "r2" });
+	session.emit("tool.requested", { tool: { name: "Bash" }, args: { command: "free" } }, { run: "r3" });
+	await expect("free", "running");
 }
 
 export async function conversationIsFollowed() {

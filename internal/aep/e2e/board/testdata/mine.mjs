@@ -103,6 +103,20 @@ export async function teammatesInterrupt() {
 	await entry(page, "paused").waitFor({ state: "hidden" });
 	paused.emit("progress.status", undefined, { subject: "paused", sluiceby: "carol" });
 	await awaitText(entry(page, "paused"), "Paused by carol.");
+
+	// A call of "sluice ask" has no run.
+	for (const [name, sluiceby] of [["answered", ""], ["withdrawn", "alice"], ["cut", "bob"]]) {
+		const ask = alice.open(name, { agent: "ask", run: undefined });
+		if (sluiceby) ask.emit("progress.status", { phase: "stopped" }, { subject: "stopped", sluiceby });
+		ask.emit("session.ended");
+	}
+	await alice.flush();
+	await page.reload();
+	await awaitText(entry(page, "cut"), "Stopped by bob.");
+	await entry(page, "paused").waitFor();
+	assert.deepEqual(await order(page, "run"), ["paused", "cut"]);
+	await press(button(entry(page, "cut"), "Clear"));
+	await entry(page, "cut").waitFor({ state: "hidden" });
 }
 
 export async function earlierSessionsAreFound() {

@@ -107,6 +107,14 @@ export async function deviceIsNotified() {
 	const other = await openSwitch("token=secret-wall", phone);
 	await awaitText(other, "replaces the sign-in");
 	assert(!(await toggle(other).isChecked()));
+	await press(button(other, "Close"));
+	await press(button(other, "Sign out"));
+	await other.getByLabel("Stay signed in on this device").check();
+	await other.getByLabel("Invitation or token").fill("secret-wrong");
+	await other.keyboard.press("Enter");
+	await awaitText(other, "refused");
+	const kept = await other.evaluate(() => [localStorage.getItem("sluice-board:/"), localStorage.getItem("endpoint")]);
+	assert.deepEqual(kept, ["secret-blue", last.endpoint]);
 	await other.close();
 
 	assert.deepEqual(await sent(page, "DELETE", () => press(toggle(page), "Space")), { endpoint: last.endpoint });

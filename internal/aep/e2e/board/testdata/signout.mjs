@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
 import { relay, tell, until } from "./setup.mjs";
-import { awaitConnection, awaitText, button, card, newProfile, openTab, press } from "./tab.mjs";
+import { awaitConnection, awaitText, button, card, checkAccessible, isUncovered, newProfile, openTab, press } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
 
@@ -48,4 +48,29 @@ export async function aRevokedSignInKeepsNothing() {
 	await page.getByLabel("Invitation or token").fill("secret-wall");
 	await page.keyboard.press("Enter");
 	await awaitConnection(page, "live");
+}
+
+export async function theBannerLeavesSignOutFree() {
+	const agent = await connect();
+	for (let i = 0; i < 4; i++) agent.start(`s${i}`).ask(permission("make private"));
+	for (const [width, place] of /** @type {const} */ ([[360, ""], [360, "&session=s0"], [1280, ""]])) {
+		const profile = await newProfile({ width });
+		let isDown = false;
+		await profile.routeWebSocket(/socket/, (socket) => (isDown ? socket.close() : void socket.connectToServer()));
+		const page = await openTab(`token=secret-blue${place}`, profile);
+		await awaitConnection(page, "live");
+		assert(await page.locator("#trouble").isHidden());
+		isDown = true;
+		await profile.setOffline(true);
+		await awaitConnection(page, "lost");
+		await profile.setOffline(false);
+		await page.evaluate(() => scrollTo(0, 0));
+		assert(await isUncovered(page.locator("#lost")), "the banner is out of sight");
+		if (place) await checkAccessible(page);
+		await page.evaluate(() => scrollTo(0, document.body.scrollHeight));
+		assert(await isUncovered(button(page, "Sign out")));
+		await button(page, "Sign out").click();
+		await awaitEmptied(page);
+		await page.close();
+	}
 }

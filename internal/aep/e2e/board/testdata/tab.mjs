@@ -72,6 +72,22 @@ export const describeTabs = () =>
 /** @type {(page: Page, state: "live" | "outdated" | "lost") => Promise<void>} */
 export const awaitConnection = (page, state) => page.locator(`body[data-connection=${state}]`).waitFor();
 
+/** Takes a tab's network away while something happens. @param {Page} page @param {() => Promise<unknown>} meanwhile */
+export async function whileOffline(page, meanwhile) {
+	await page.context().setOffline(true);
+	await awaitConnection(page, "lost");
+	await meanwhile();
+	await page.context().setOffline(false);
+	await awaitConnection(page, "live");
+}
+
+/** Reports whether a control is on the screen, and no part of it is below another element. @param {Locator} control */
+export const isUncovered = (control) => control.evaluate((element) => {
+	const { left, top, width, height } = element.getBoundingClientRect();
+	const shares = [0.1, 0.5, 0.9];
+	return shares.every((x) => shares.every((y) => element.contains(document.elementFromPoint(left + x * width, top + y * height))));
+});
+
 /**
  * Moves the tab's clock ten seconds ahead, and stops its timers.
  * @param {Page} page

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
 import { until } from "./setup.mjs";
-import { awaitText, button, card, checkAccessible, openBoard, press } from "./tab.mjs";
+import { awaitText, button, card, checkAccessible, isUncovered, openBoard, press, row, stopClock, whileOffline } from "./tab.mjs";
 
 /** @import {Locator, Page} from "./tab.mjs" */
 
@@ -46,7 +46,7 @@ export async function typedTextStays() {
 	await press(button(card(page, open), "Send"));
 	session.accept(await agent.nextCommand());
 	await box.press("Enter");
-	session.accept(await agent.nextCommand());
+	session.emit("x.sluice.instruction.delivered", undefined, { cause: (await agent.nextCommand()).id });
 	await until(async () => !/Because|Go on/.test(await storedIn(page)));
 	assert.equal(await box.inputValue(), "");
 
@@ -92,6 +92,129 @@ export async function undeliveredInstructionsReturn() {
 	await say("Five");
 	await page.reload();
 	await awaitValue(box, "Five");
+}
+
+export async function queuedInstructionsReturn() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	const page = await openBoard("token=secret-blue&session=s1");
+	const [box, result] = [page.getByLabel("Message to the agent"), page.locator("#steer-result")];
+	/** Returns a function that ends the instruction. @param {string} text */
+	async function queue(text) {
+		await box.fill(text);
+		await box.press("Enter");
+		const command = await agent.nextCommand();
+		session.accept(command);
+		await until(async () => (await result.textContent()) === "Accepted. Waiting for the agent to act…");
+		return (/** @type {string} */ outcome) => {
+			session.emit(`x.sluice.instruction.${outcome}`, undefined, { cause: command.id, subject: "cancelled" });
+			return agent.flush();
+		};
+	}
+	/** @param {string} text */
+	async function awaitDropped(text) {
+		await awaitValue(box, text);
+		await until(async () => (await result.textContent()) === "A message was dropped: cancelled. It is back in the box.");
+		assert(await box.isVisible());
+	}
+
+	// After a reload, one is delivered and one is dropped.
+	const [one, two] = [await queue("One"), await queue("Two")];
+	await page.reload();
+	await awaitText(page, "Run started");
+	assert.equal(await box.inputValue(), "");
+	await one("delivered");
+	await two("dropped");
+	await awaitDropped("Two");
+
+	const three = await queue("Three");
+	await whileOffline(page, () => three("delivered"));
+	await awaitText(result, "Delivered.");
+	assert.doesNotMatch(await storedIn(page), /One|Two|Three/);
+	const four = await queue("Four");
+	await whileOffline(page, () => four("dropped"));
+	await awaitDropped("Four");
+
+	// The session ends while the page is not loaded.
+	const five = await queue("Five");
+	const address = page.url();
+	await page.goto("about:blank");
+	await five("dropped");
+	session.emit("session.ended");
+	await page.goto(address);
+	await awaitText(page.locator("#session-state"), "Ended");
+	await awaitDropped("Five");
+	assert(await button(page, "Say").isDisabled());
+	await page.reload();
+	await awaitDropped("Five");
+	await box.fill("");
+	await box.waitFor({ state: "hidden" });
+	assert.equal(await result.textContent(), "");
+}
+
+export async function aDoubleTapOnlyPauses() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	const page = await openBoard("token=secret-blue&session=s1", { hasOwnClock: true });
+	const pause = page.locator("#pause");
+	await awaitText(page, "Run started");
+	await stopClock(page);
+	/** Lets the page's time pass until it shows something. @param {() => Promise<boolean>} isShown */
+	const runUntil = (isShown) => until(() => page.clock.runFor(20).then(isShown));
+	await runUntil(() => pause.isEnabled()); // the jump may cause a reconnect
+	await pause.click();
+	const first = await agent.nextCommand();
+	session.emit("progress.status", undefined, { subject: "paused", cause: first.id, time: new Date(Date.now() - 5.5 * 3_600_000) });
+	await runUntil(async () => (await pause.textContent()) === "Resume");
+	await page.clock.runFor(450);
+	await pause.click({ force: true });
+	await page.locator("#stop").dispatchEvent("click"); // marks the end of the commands
+	assert.deepEqual([first.type, (await agent.nextCommand()).type], ["control.pause", "control.cancel"]);
+	await page.clock.resume();
+
+	await awaitText(page.locator("#session-state"), /^Paused · 5\s?h/);
+	await page.evaluate(() => (location.hash = ""));
+	await awaitText(row(page, "s1").locator("time"), /^5\s?h/);
+	await visit(page, "s1");
+	await pause.click();
+	session.emit("progress.status", undefined, { subject: "resumed", cause: (await agent.nextCommand()).id });
+	await awaitText(page.locator("#session-state"), /^Active · \d+\s?(s|m)/);
+}
+
+export async function aMissedEndingIsRead() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	const [seen, missed] = ["a", "b"].map((target) => session.ask(permission(`make ${target}`)));
+	const page = await openBoard();
+	/** @type {string[]} */
+	const reads = [];
+	page.on("request", (request) => reads.push(request.url()));
+	/** @param {string} subject @param {string} option */
+	const answer = (subject, option) => session.resolve({ id: option, subject, data: { answer: { option } } }, { sluiceby: "bob" });
+	await card(page, missed).locator(".ask").hover(); // keeps the closed cards
+	answer(seen, "allow");
+	await awaitText(card(page, seen), "Allowed by bob.");
+	await whileOffline(page, () => {
+		answer(missed, "deny");
+		return agent.flush();
+	});
+	await awaitText(card(page, missed), "Denied by bob.");
+	assert(!reads.some((url) => url.includes("subject") && url.includes(seen)), "an ending that the page has is read again");
+}
+
+export async function latestLeavesAFormFree() {
+	const session = (await connect()).start("s1");
+	for (let i = 0; i < 30; i++) session.emit("x.sluice.message.replied", { text: `Step ${i}.` });
+	const fields = Array.from({ length: 14 }, (_, i) => ({ id: `f${i}`, type: "string", label: `Field ${i}` }));
+	const question = session.ask({ kind: "form", prompt: "Who?", fields });
+	const page = await openBoard("token=secret-blue&session=s1", { isMobile: true, width: 390 });
+	const [send, latest] = [button(card(page, question), "Send"), button(page, "Latest")];
+	await awaitText(page, "Step 29.");
+	await page.evaluate(() => scrollTo(0, 0));
+	await latest.click();
+	await send.evaluate((element) => scrollBy(0, element.getBoundingClientRect().bottom - innerHeight + 16));
+	await page.evaluate(() => new Promise(requestAnimationFrame)); // the scroll's event comes first
+	assert(await isUncovered(send));
 }
 
 export async function pastedLinesStayLines() {
