@@ -345,10 +345,12 @@ async function resultGoesWithTheAccess() {
 	assert.match(await page.textContent("#result") ?? "", /Disconnected/, "an outage removes the result");
 	await changeOperator();
 
-	const held = Promise.withResolvers();
-	await page.route("**/api/actions/*", held.resolve);
+	/** @type {(route: import("playwright-core").Route) => void} */
+	let hold = () => {};
+	const held = new Promise((resolve) => (hold = resolve));
+	await page.route("**/api/actions/*", hold);
 	await disconnect();
-	const route = await held.promise;
+	const route = await held;
 	await changeOperator();
 	const answered = page.waitForEvent("requestfinished", (request) => request.method() === "POST");
 	await route.continue();
