@@ -37,7 +37,7 @@ globalThis.fetch = async (/** @type {unknown} */ target) => {
 	const { searchParams } = new URL(String(target));
 	if (searchParams.has("check")) return Response.json({ ceiling: "full" });
 	requests.push(searchParams.get("filter") ?? searchParams.get("agent") ?? "");
-	return new Response("", { status: 400 });
+	return new Response("", { status: 400, headers: { "Content-Type": "text/plain; charset=utf-8", "Access-Control-Allow-Origin": "*" } });
 };
 const sluice = connect({ url: "https://relay.example", token: "t", onProblem() {} });
 
