@@ -40,6 +40,25 @@ func TestHookStartsDespiteARemovedGODEBUG(t *testing.T) {
 	}
 }
 
+// Covers R3065, R4975. On Windows, VS Code and Cursor run Claude Code's hooks in PowerShell.
+func TestHookForGitBashAlsoRunsInPowerShell(t *testing.T) {
+	line := shell{windows: true}.hookLine("printenv", "GODEBUG")
+	for name, want := range map[string]string{"bash": "", "pwsh": "http2client=0"} {
+		t.Run(name, func(t *testing.T) {
+			for _, program := range []string{name, "printenv"} {
+				if _, err := exec.LookPath(program); err != nil {
+					t.Skip(err)
+				}
+			}
+			cmd := exec.Command(name, "-c", line)
+			cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "POWERSHELL_TELEMETRY_OPTOUT=1", "POWERSHELL_UPDATECHECK=Off", "GODEBUG=http2client=0")
+			if out, err := cmd.Output(); err != nil || strings.TrimSpace(string(out)) != want {
+				t.Errorf("%s: got %q and %v, want %q", line, out, err, want)
+			}
+		})
+	}
+}
+
 // Covers R2023, R4975.
 func TestOnlyAddedHooksClearGODEBUG(t *testing.T) {
 	f := func(r *rig) {

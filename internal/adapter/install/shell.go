@@ -79,7 +79,7 @@ func (s shell) quote(word string) string {
 // PowerShell's has no "$", which Gemini CLI and Qwen Code expand in their settings.
 const (
 	clearInPOSIX      = "GODEBUG= "
-	clearBeforeExec   = "export GODEBUG=; " // fish ignores an assignment in front of exec
+	clearAsStatement  = "export GODEBUG=; " // fish ignores an assignment in front of exec
 	clearInPowerShell = "Remove-Item Env:GODEBUG -ErrorAction Ignore; "
 )
 
@@ -95,12 +95,18 @@ func (s shell) clearing(posix string) string {
 }
 
 // hookLine returns the command line of a hook that runs words.
-func (s shell) hookLine(words ...string) string { return s.clearing(clearInPOSIX) + s.line(words...) }
+func (s shell) hookLine(words ...string) string {
+	// Other tools run a line for Git Bash in PowerShell, which gets past only a statement of its own.
+	if s.windows {
+		return s.clearing(clearAsStatement) + s.line(words...)
+	}
+	return s.clearing(clearInPOSIX) + s.line(words...)
+}
 
 // guardedLine is like hookLine, but exits with 0 if the program is missing. Otherwise
 // the exit code is the program's (R2021).
 func (s shell) guardedLine(words ...string) string {
-	start := s.clearing(clearBeforeExec)
+	start := s.clearing(clearAsStatement)
 	program := strings.TrimPrefix(s.line(words[0]), "& ")
 	if s.powerShell {
 		return start + "if (-not (Test-Path -LiteralPath " + program + ")) { exit 0 }; " + s.line(words...) + passExitCode
@@ -114,7 +120,7 @@ const wordPattern = `('[^']*'|"[^"]*"|\\.|[^\s'";&|<>])+`
 // cutClearing returns a command line without the start that clears GODEBUG, and
 // reports whether it had one.
 func cutClearing(command string) (rest string, found bool) {
-	for _, start := range []string{clearInPOSIX, clearBeforeExec, clearInPowerShell} {
+	for _, start := range []string{clearInPOSIX, clearAsStatement, clearInPowerShell} {
 		if rest, found = strings.CutPrefix(command, start); found {
 			break
 		}

@@ -79,7 +79,7 @@ func TestClaudeCodeOnWindowsGetsItsShell(t *testing.T) {
 		}
 	}
 	user, project := newUserRig(t, "claude-code"), newRig(t, "claude-code")
-	f(user, true, handler{Command: "GODEBUG= " + bash + args})
+	f(user, true, handler{Command: "export GODEBUG=; " + bash + args})
 	f(project, true, handler{Command: "export GODEBUG=; test -x " + bash + " || exit 0; exec " + bash + args, PowerShell: guarded})
 	for _, r := range []*rig{user, project} {
 		r.target.lacksGitBash = true
