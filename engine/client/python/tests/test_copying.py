@@ -3,9 +3,9 @@
 import asyncio
 import unittest
 from typing import Any
-from unittest.mock import patch
+from unittest.mock import AsyncMock, create_autospec, patch
 
-from sluice_client import SluiceError, connect
+from sluice_client import Session, SluiceError, connect
 from sluice_client._command import Delivery
 from sluice_client._question import ANYBODY
 
@@ -44,3 +44,9 @@ class Copying(unittest.IsolatedAsyncioTestCase):
         data["self"] = data
         with self.assertRaisesRegex(SluiceError, "JSON"):
             await self.client.command("s", "control.pause", data)
+
+    def test_a_copying_method_passes_for_a_coroutine_function(self) -> None:
+        # A framework that takes it for a plain function never awaits it.
+        session = create_autospec(Session, instance=True)
+        self.assertIsInstance(session.emit, AsyncMock)
+        self.assertNotIsInstance(session.reply, AsyncMock)
