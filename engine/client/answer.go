@@ -61,13 +61,18 @@ func (q *question) answerLocked(command *Command, unique bool) (ack []byte) {
 	q.session.reactLocked("attention.answered", object{"answer": given, "by": by, "via": "control"},
 		Attributes{"subject": q.id, "capture": q.Capture}.with("run", q.Run), command)
 	answer.By = command.By
-	if answer.Option != "" && !slices.Contains(q.Options, answer.Option) {
-		// Readers offer only "deny" for a question in conflict (R2506), but the caller
-		// expects no option that it has not offered.
-		answer, err = Answer{}, failure(KindCancelled, "", "%s has declined to answer", by)
-	}
+	answer, err = answer.among(q.Options, by)
 	q.resolveLocked("answered", command, answer, err)
 	return ack
+}
+
+// among returns the answer, unless it has an option that was not offered, which the caller
+// does not expect. Readers offer only "deny" for a question in conflict (R2506).
+func (a Answer) among(options []string, by string) (Answer, error) {
+	if a.Option != "" && !slices.Contains(options, a.Option) {
+		return Answer{}, failure(KindCancelled, "", "%s has declined to answer", by)
+	}
+	return a, nil
 }
 
 // answerIn returns the answer in a command, if it has one reading and fits the question.

@@ -35,7 +35,16 @@ type Question struct {
 	// Capture is the question's level: "metadata", "redacted" or "full", the default.
 	// Nothing is redacted. A reader with a lower ceiling does not see the prompt, and can only deny.
 	Capture string
-	Timeout time.Duration // the default is one hour
+	Timeout time.Duration // the default is one hour, and with a Key 3 days
+	// Key makes the relay keep the question, so that any process can ask it again in a
+	// session of this name, and one call takes the answer. From is then always published,
+	// DigestOptional is a usage error, and Run, Step and Cause are ignored.
+	Key string
+	// NoWait makes Ask fail with [KindPending] while the question is open. It needs a Key.
+	NoWait bool
+	// Repeatable lets later calls that also set it read the answer that this call takes.
+	// It needs a Key.
+	Repeatable bool
 	// Run, Step and Cause are the question's attributes of those names. The end of its
 	// run withdraws it, and a Stop of another run does not.
 	Run, Step, Cause string
@@ -75,10 +84,25 @@ type question struct {
 // It fails with [KindTimeout] if nobody answers. It withdraws the question and fails
 // with [KindCancelled] if ctx ends, its run or session ends or is stopped, the session is
 // released, or the client is closed.
+//
+// With [Question.Key], the end of ctx or Close ends only the wait, and the end of a run or
+// session not even that. Ask bears outages until the question expires. It fails with
+// [KindRefused] and the reason "taken", "differs" or "void" if the answer is not for this
+// call, and with [KindCancelled] and the reason "withdrawn" after a Stop or [Session.Withdraw].
 func (s *Session) Ask(ctx context.Context, asked Question) (Answer, error) {
 	c := s.client
 	asked.Options = slices.Clone(asked.Options)
 	asked.From = slices.Clone(asked.From)
+	asked.Capture = cmp.Or(asked.Capture, "full")
+	if err := asked.check(); err != nil {
+		return Answer{}, err
+	}
+	if !c.relay.hasToken() {
+		return Answer{}, errNoToken
+	}
+	if asked.Key != "" {
+		return s.askKept(ctx, asked)
+	}
 	q, err := s.newQuestion(asked)
 	if err != nil {
 		return Answer{}, err
@@ -135,59 +159,70 @@ func (q *question) wait(ctx context.Context) (isUnreachable bool) {
 	}
 }
 
-func (s *Session) newQuestion(asked Question) (q *question, err error) {
-	asked.Capture = cmp.Or(asked.Capture, "full")
-	asked.Timeout = cmp.Or(asked.Timeout, time.Hour)
+func (asked Question) check() error {
 	distinct := slices.Compact(slices.Sorted(slices.Values(asked.Options)))
 	switch {
 	case asked.Prompt == "", asked.Timeout < 0:
-		return nil, usage("a question needs a prompt, and its timeout cannot be negative")
+		return usage("a question needs a prompt, and its timeout cannot be negative")
 	case asked.Text && len(asked.Options) > 0:
-		return nil, usage("a question has options or takes text, not both")
+		return usage("a question has options or takes text, not both")
 	case len(distinct) != len(asked.Options), len(distinct) > maxOptions, slices.Contains(distinct, ""):
-		return nil, usage("a question has up to %d options, which are distinct and not empty", maxOptions)
+		return usage("a question has up to %d options, which are distinct and not empty", maxOptions)
 	case slices.Contains(asked.From, ""), slices.Contains(asked.From, "*"):
-		return nil, usage("From needs exact names; leave it nil to let anybody answer")
+		return usage("From needs exact names; leave it nil to let anybody answer")
 	case asked.From != nil && len(asked.From) == 0:
-		return nil, usage("From is empty, so nobody could answer; leave it nil to let anybody answer")
+		return usage("From is empty, so nobody could answer; leave it nil to let anybody answer")
 	case asked.Addressed && len(asked.From) == 0:
-		return nil, usage("an addressed question needs names in From")
+		return usage("an addressed question needs names in From")
 	case !slices.Contains(levels[1:], asked.Capture):
-		return nil, usage("a question's capture is metadata, redacted or full, not %q", asked.Capture)
-	case !s.client.relay.hasToken():
-		return nil, errNoToken
+		return usage("a question's capture is metadata, redacted or full, not %q", asked.Capture)
+	case asked.Key == "" && (asked.NoWait || asked.Repeatable):
+		return usage("NoWait and Repeatable need a Key")
+	case asked.Key != "" && asked.DigestOptional:
+		return usage("a question with a Key always needs the digest, so it cannot have DigestOptional")
 	}
-	q = &question{
-		Question: asked, session: s, id: s.client.newID(), kind: "input", asked: time.Now(),
-		confirmed: make(chan struct{}), done: make(chan struct{}),
-	}
-	labels := q.Options
-	if !q.Text && len(q.Options) == 0 {
-		q.kind = "permission"
-		q.Options = []string{"allow", "deny"}
-		labels = []string{"Allow", "Deny"}
-	}
-	data := q.data(labels)
-	q.digest, _ = digest.Of(data)
-	attributes := Attributes{"severity": "notice", "capture": q.Capture}.with("run", q.Run).with("step", q.Step).with("cause", q.Cause)
-	q.text, err = s.draft(q.id, "attention.requested", data, attributes)
-	return q, err
+	return nil
 }
 
-func (q *question) data(labels []string) []byte {
-	expires := q.asked.Add(q.Timeout).Add(time.Second - 1).UTC() // rounded up
-	data := object{"kind": q.kind, "prompt": q.Prompt, "respond_via": []string{"control"}, "expires_at": expires.Format(time.RFC3339)}
+// wording returns the data that a person decides on, and the IDs of its options.
+func (asked Question) wording() (data object, ids []string) {
+	data = object{"kind": "input", "prompt": asked.Prompt}
+	ids = asked.Options
+	labels := ids
+	if !asked.Text && len(ids) == 0 {
+		data["kind"] = "permission"
+		ids = []string{"allow", "deny"}
+		labels = []string{"Allow", "Deny"}
+	}
 	var options []object
-	for i, id := range q.Options {
+	for i, id := range ids {
 		options = append(options, object{"id": id, "label": labels[i]})
 	}
 	if options != nil {
 		data["options"] = options
 	}
-	if q.Addressed {
-		data["for"] = q.From
+	return data, ids
+}
+
+func (s *Session) newQuestion(asked Question) (q *question, err error) {
+	asked.Timeout = cmp.Or(asked.Timeout, time.Hour)
+	members, ids := asked.wording()
+	asked.Options = ids
+	q = &question{
+		Question: asked, session: s, id: s.client.newID(), kind: members["kind"].(string), asked: time.Now(),
+		confirmed: make(chan struct{}), done: make(chan struct{}),
 	}
-	return encode(data)
+	expires := q.asked.Add(q.Timeout).Add(time.Second - 1).UTC() // rounded up
+	members["expires_at"] = expires.Format(time.RFC3339)
+	members["respond_via"] = []string{"control"}
+	if q.Addressed {
+		members["for"] = q.From
+	}
+	data := encode(members)
+	q.digest, _ = digest.Of(data)
+	attributes := Attributes{"severity": "notice", "capture": q.Capture}.with("run", q.Run).with("step", q.Step).with("cause", q.Cause)
+	q.text, err = s.draft(q.id, "attention.requested", data, attributes)
+	return q, err
 }
 
 func (q *question) publish(ctx context.Context) error {

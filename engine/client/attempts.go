@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -39,13 +40,13 @@ func statusErrorOf(response *http.Response) error {
 	e := &statusError{status: response.StatusCode}
 	e.mediaType, _, _ = strings.Cut(response.Header.Get("Content-Type"), ";")
 	e.target, _, _ = strings.Cut(response.Header.Get("Location"), "?")
+	e.fromRelay = isFromRelay(response, body)
 	if v := parseObject(body); v != nil {
 		e.code = v.text("error")
 		e.detail = cmp.Or(v.text("detail"), e.code)
-	} else if e.status == http.StatusBadRequest { // other texts are a proxy's, which may quote the token
+	} else if e.status == http.StatusBadRequest || e.fromRelay { // other texts are a proxy's, which may quote the token
 		e.detail = strings.TrimSpace(string(body))
 	}
-	e.fromRelay = isFromRelay(response, body)
 	return &retryError{e, retryAfter(response.Header.Get("Retry-After"))}
 }
 
@@ -58,7 +59,9 @@ func isFromRelay(response *http.Response, body []byte) bool {
 		isDenial := status == http.StatusUnauthorized || status == http.StatusForbidden
 		return isDenial && v.get("error").isString() && v.get("detail").isString()
 	}
-	isRefusal := status == http.StatusBadRequest || status == http.StatusForbidden || status == http.StatusUpgradeRequired
+	isRefusal := slices.Contains([]int{
+		http.StatusBadRequest, http.StatusForbidden, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusUpgradeRequired,
+	}, status)
 	return isRefusal && typ == "text/plain; charset=utf-8" && response.Header.Get("Access-Control-Allow-Origin") == "*"
 }
 

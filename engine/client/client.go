@@ -21,7 +21,7 @@ type Options struct {
 	// Token is a token or an invitation. It defaults to AEP_TOKEN, the file
 	// AEP_TOKEN_FILE, or the saved login for the address.
 	Token string
-	// TokenFunc replaces Token. It is called for each connection, and before a
+	// TokenFunc replaces Token. It is called for each connection or request, and before a
 	// signed token expires. While its token is empty or refused, events stay queued.
 	TokenFunc func(context.Context) (string, error)
 	// Agent names this program in its events. The default is "client".
@@ -117,7 +117,8 @@ func Connect(o Options) (*Client, error) {
 	return c, nil
 }
 
-// Close ends open replies, questions, reads and commands, flushes and disconnects.
+// Close ends open replies, questions, reads and commands, flushes and disconnects. Of a
+// question with a key it ends only the wait.
 // It releases everything even if it returns the error of [Client.Flush]. A context
 // that has ended prevents the flush; see [context.WithoutCancel]. A second call does
 // nothing.
@@ -129,6 +130,7 @@ func (c *Client) Close(ctx context.Context) error {
 	}
 	c.end()
 	defer c.problems.finish()
+	defer c.relay.pool.CloseIdleConnections()
 	for name := range c.writers {
 		c.abortLocked(name, func(*ReplyWriter) bool { return true })
 	}

@@ -7,6 +7,7 @@
 // repeats and reports gaps. [Client.Watch] keeps a table of the sessions up to date.
 // [Session.Release] lets another worker take a session over.
 // [Session.Reply] streams text, and [Replies] puts it together again.
+// With [Question.Key], the relay keeps a question while no worker runs.
 //
 // Nothing is redacted. An event with data has the capture level "full" unless
 // the caller names another, so a reader with a lower ceiling gets only its

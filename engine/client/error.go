@@ -17,6 +17,7 @@ const (
 	KindRejected     = "rejected"     // the agent has rejected the command
 	KindUnanswered   = "unanswered"   // the command may have been applied
 	KindTimeout      = "timeout"      // nobody has answered the question
+	KindPending      = "pending"      // with [Question.NoWait]: the question is still open
 	KindCancelled    = "cancelled"    // by the context, by Close or by a person
 	KindSlowed       = "slowed"       // only for OnProblem: events are confirmed, but have to wait
 )

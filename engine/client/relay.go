@@ -21,6 +21,12 @@ import (
 // dialTimeout bounds a TCP handshake, and at first the whole opening of a request or a socket.
 const dialTimeout = 10 * time.Second
 
+// The connections that wait for the next call about a kept question.
+const (
+	maxIdleConnections = 128
+	idleTimeout        = 30 * time.Second
+)
+
 // relay is a relay's address and the way to its tokens.
 type relay struct {
 	// Immutable after construction.
@@ -28,6 +34,7 @@ type relay struct {
 	renew     func(context.Context) (string, error) // nil if the tokens are fixed
 	timeout   time.Duration
 	transport *http.Transport // used without an http.Client, so no redirect is followed
+	pool      *http.Transport // the same, but it keeps its connections, for kept questions
 
 	// Guarded by mu.
 	mu       sync.Mutex
@@ -85,6 +92,10 @@ func chooseRelay(o Options) (r *relay, err error) {
 		DisableKeepAlives:  true, // nothing is left open after a call
 		DisableCompression: true, // a compressing proxy would delay a stream
 	})
+	r.pool = r.transport.Clone()
+	r.pool.DisableKeepAlives = false
+	r.pool.MaxIdleConnsPerHost = maxIdleConnections
+	r.pool.IdleConnTimeout = idleTimeout
 	return r, err
 }
 

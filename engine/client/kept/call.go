@@ -1,0 +1,133 @@
+package kept
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/client/transport"
+)
+
+// Path is the relay's route.
+const Path = "/questions"
+
+const (
+	// responseTime is how long a request may at first take beyond its wait.
+	responseTime = 10 * time.Second
+	// maxResultBytes leaves room around the longest answer, which came in one message.
+	maxResultBytes = 8 << 20
+)
+
+// ErrUnsupported means that the relay lacks the route.
+var ErrUnsupported = errors.New("it does not keep questions (404): upgrade it to Sluice 1.13 or later, or check its address")
+
+var (
+	errSilent   = errors.New("it does not answer")
+	errNoResult = errors.New("its answer is not the state of a question")
+)
+
+// Link is one call's way to a relay. It knows the address and the token, and which failures pass.
+type Link interface {
+	// Send makes one request for [Path], and returns a response of any status.
+	Send(ctx context.Context, method string, query url.Values, body []byte) (*http.Response, error)
+	// Refusal returns the error for a response other than 200 and 404.
+	Refusal(*http.Response) error
+	// Retry returns the error to give up with, or waits until the next attempt is due or ctx ends.
+	Retry(ctx context.Context, failure error) error
+	// Worked is called for each result.
+	Worked()
+}
+
+// Outage means that the relay was away for too long. The last request may have had its effect.
+type Outage struct{ Cause error }
+
+// Error implements error.
+func (o *Outage) Error() string { return o.Cause.Error() }
+
+// Unwrap returns the last failure.
+func (o *Outage) Unwrap() error { return o.Cause }
+
+// call is a request that is repeated until it has a result.
+type call struct {
+	link     Link
+	patience time.Duration
+	method   string
+	query    url.Values
+	body     []byte
+	wait     time.Duration // how long the relay may hold it; 0 until the first result
+	expiry   time.Time     // the question's, if it is known
+}
+
+func (c *call) do(caller context.Context) (Result, error) {
+	ctx := caller
+	if c.wait == 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(caller, c.patience)
+		defer cancel()
+	}
+	var slowness transport.Patience
+	var began time.Time // the outage
+	last := errSilent
+	for ctx.Err() == nil {
+		result, err := c.attempt(ctx, slowness.Limit(responseTime))
+		switch {
+		case err == nil:
+			c.link.Worked()
+			return result, nil
+		case ctx.Err() != nil:
+			continue
+		case errors.Is(err, ErrUnsupported) && c.wait == 0: // later, it is an old node in a rolling upgrade
+			return Result{}, err
+		case errors.Is(err, errSilent):
+			slowness.RunOut()
+		}
+		last = err
+		if began.IsZero() {
+			began = time.Now()
+		}
+		if err := c.link.Retry(ctx, err); err != nil {
+			return Result{}, err
+		}
+		if time.Since(began) > c.patience && time.Now().After(c.expiry) {
+			break
+		}
+	}
+	if caller.Err() != nil {
+		return Result{}, caller.Err()
+	}
+	return Result{}, &Outage{last}
+}
+
+func (c *call) attempt(ctx context.Context, limit time.Duration) (result Result, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.wait+limit)
+	defer cancel()
+	defer func() {
+		if err != nil && ctx.Err() != nil {
+			err = errSilent
+		}
+	}()
+	response, err := c.link.Send(ctx, c.method, c.query, c.body)
+	if err != nil {
+		return Result{}, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	switch response.StatusCode {
+	case http.StatusOK:
+	case http.StatusNotFound:
+		return Result{}, ErrUnsupported
+	default:
+		return Result{}, c.link.Refusal(response)
+	}
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxResultBytes))
+	if err != nil {
+		return Result{}, err
+	}
+	if json.Unmarshal(text, &result) != nil || result.State == "" {
+		return Result{}, errNoResult
+	}
+	return result, nil
+}
