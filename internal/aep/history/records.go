@@ -25,7 +25,11 @@ type Stored struct {
 	// Era tells which erasure of the fleet the record follows, and is 0 for none. A later
 	// erasure has a greater one.
 	Era  int64
-	Data []byte // the reader's own
+	Data []byte // not empty
+
+	// Scrub tells Swap that texts were blanked, so earlier versions must leave the disk as deleted
+	// events do. A file is read whole for that, once for all such swaps of a moment.
+	Scrub bool
 }
 
 // RecordQuery selects records for Records.List.

@@ -75,7 +75,11 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (last 
 	id := rows[len(rows)-1].storedID()
 	err = l.asWriter(ctx, func() error {
 		latest := &appended{superseded: make(chan struct{})}
+		swaps := l.records.toCarry()
 		err := l.writeLocked(packed, rows, func(c *sqldb.Conn, t *totals) error {
+			if err := l.records.apply(c, t, swaps); err != nil {
+				return err
+			}
 			if id == l.attempt.id {
 				err := c.Row("SELECT number FROM batches WHERE number = ? AND id = ?", []any{l.attempt.number, id}, &last)
 				if !errors.Is(err, sql.ErrNoRows) {
@@ -97,6 +101,7 @@ func (l *Log) AppendEach(ctx context.Context, batches []history.NewBatch) (last 
 		if errors.Is(err, history.ErrRejected) || errors.Is(err, history.ErrUnsaved) {
 			return err
 		}
+		l.records.finish(swaps, err)
 		l.failure.Store(&err)
 		if err != nil {
 			l.probeBytes = int64(packed)

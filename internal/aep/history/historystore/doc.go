@@ -8,6 +8,8 @@
 //
 // A Log is also a history.Catalog: the table checkpoint has one row for each item.
 //
+// Its history.Records are rows of the table questions (records.go), apart from the log's limits.
+//
 // File, Backup and Restore work on the file without a relay.
 //
 // The contracts are docs/protocols/history.md and sharing.md.

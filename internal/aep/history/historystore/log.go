@@ -63,6 +63,7 @@ type Log struct {
 	latest  atomic.Pointer[appended]
 	failure atomic.Pointer[error]
 	guard   guard
+	records records
 
 	// Atomic, as of the latest append.
 	appendWork atomic.Int64 // nanoseconds
@@ -96,6 +97,7 @@ func Open(cfg Config) (*Log, error) {
 		cfg.Now = time.Now
 	}
 	l := &Log{cfg: cfg, wake: make(chan struct{}, 1), stopped: make(chan struct{})}
+	l.records.log = l
 	l.trimmedAt = cfg.Now() // a crash may have left trimmed rows in the WAL
 	l.latest.Store(&appended{superseded: make(chan struct{})})
 	l.start = sqldb.NewReadAhead(cfg.Path)

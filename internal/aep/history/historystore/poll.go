@@ -39,7 +39,11 @@ func (l *Log) startPoller(ctx context.Context) *poller {
 }
 
 func (p *poller) poll() {
-	if !p.file.Changed() || p.isFollowed() {
+	if !p.file.Changed() {
+		return
+	}
+	p.log.records.look()
+	if p.isFollowed() {
 		return
 	}
 	select {

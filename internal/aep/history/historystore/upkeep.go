@@ -37,9 +37,9 @@ func (l *Log) upkeep(ctx context.Context) {
 			return
 		}
 		var err error
-		if file.Changed() || hasWork || l.mayHaveExpired() {
+		if file.Changed() || hasWork || l.mayHaveExpired() || l.records.mayHaveExpired() {
 			l.readMark() // another relay may have saved
-			err = errors.Join(l.retain(ctx), e.run(ctx), f.run(ctx))
+			err = errors.Join(l.retain(ctx), e.run(ctx), f.run(ctx), l.records.upkeep(ctx))
 		}
 		err = errors.Join(err, l.asWriter(ctx, l.checkFile))
 		if err != nil && !failing && ctx.Err() == nil {
