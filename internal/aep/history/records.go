@@ -54,15 +54,15 @@ type Records interface {
 	// Follow visits the live records, calls ready, and then visits each record that any node
 	// writes, this one too. It may skip a version that has been replaced, and may repeat one.
 	// It does not report removals. It runs until ctx ends or the store fails: then forget what
-	// it has told, and call it again.
+	// it has told, and call it again. One call at a time.
 	Follow(ctx context.Context, visit func(Stored), ready func()) error
 	// List visits records in the order of their revisions, which is that of their last changes,
 	// until visit returns false. One that changes meanwhile may come again.
 	List(ctx context.Context, q RecordQuery, visit func(Stored) bool) error
 	// OfSession visits the records whose ID begins with session and a dot, until visit returns false.
 	OfSession(ctx context.Context, fleet, session string, visit func(Stored) bool) error
-	// Charges returns the sum of Charge for each fleet that has a record. It takes time for each
-	// fleet, not for each record. In a cluster it may lag a moment behind other nodes.
+	// Charges returns the sum of Charge for each fleet that has a record. While Follow runs, it
+	// takes time for each fleet, not for each record. In a cluster it may lag a moment.
 	Charges(ctx context.Context) (map[string]int64, error)
 	// Erase removes the fleet's records whose Era is below era, so it may be repeated at any
 	// time. A file also removes all of a fleet's records in the commit of its erasure's marker.

@@ -43,7 +43,10 @@ type bucket struct {
 	// Immutable after Open.
 	log    *Log
 	name   string
+	holds  string // for people
 	writer string // begins the id of each of this node's writes
+
+	republish *jetstream.RePublish // immutable too; nil for none
 
 	// Owned by keepTrying, after Open.
 	denied []string // the subjects to which the NATS user may not publish
@@ -79,19 +82,13 @@ func (l *Log) Bucket() history.Bucket {
 // the connection does.
 func (l *Log) openBucket(ctx context.Context) (*bucket, error) {
 	b := &bucket{
-		log: l, name: l.cfg.Name + bucketSuffix, writer: l.nodes.id + "-",
+		log: l, name: l.cfg.Name + bucketSuffix, holds: "the totals of usage", writer: l.nodes.id + "-",
 		known: map[history.ItemKey]revision{}, orphanAge: defaultOrphanAge,
 	}
-	var needed []permission
-	for _, subject := range []string{b.route(b.subject(">")), b.api("STREAM.INFO"), b.api("DIRECT.GET"), b.api("STREAM.MSG.GET"), b.api("STREAM.CREATE")} {
-		needed = append(needed, permission{verb: publishTo, subject: subject})
-	}
-	denied, err := l.findDenied(needed)
+	var err error
+	b.denied, err = b.deniedOf(append(b.subjectsForUse(), b.api("STREAM.CREATE"))...)
 	if err != nil {
 		return nil, err
-	}
-	for _, p := range denied {
-		b.denied = append(b.denied, p.subject)
 	}
 	b.mayCreate.Store(!slices.Contains(b.denied, b.api("STREAM.CREATE")))
 	if !b.mayUse() {
@@ -101,6 +98,24 @@ func (l *Log) openBucket(ctx context.Context) (*bucket, error) {
 	b.usable.Store(true)
 	_, _ = b.lookUp(ctx) // it has warned, or Read will try again
 	return b, nil
+}
+
+// subjectsForUse returns where a node publishes to read and write a bucket that exists.
+func (b *bucket) subjectsForUse() []string {
+	return []string{b.route(b.subject(">")), b.api("STREAM.INFO"), b.api("DIRECT.GET"), b.api("STREAM.MSG.GET")}
+}
+
+// deniedOf returns those subjects to which the NATS user may not publish. Any goroutine.
+func (b *bucket) deniedOf(subjects ...string) (denied []string, err error) {
+	var needed []permission
+	for _, subject := range subjects {
+		needed = append(needed, permission{verb: publishTo, subject: subject})
+	}
+	lacking, err := b.log.findDenied(needed)
+	for _, p := range lacking {
+		denied = append(denied, p.subject)
+	}
+	return denied, err
 }
 
 // mayUse reports whether the NATS user may read and write a bucket that exists.
@@ -194,7 +209,8 @@ func (b *bucket) create(ctx context.Context) (jetstream.Stream, error) {
 	}
 	stream, err := b.createStream(ctx, jetstream.StreamConfig{
 		Name:              b.stream(),
-		Description:       "Totals of usage of a Sluice cluster",
+		Description:       "Holds " + b.holds + " of a Sluice cluster",
+		RePublish:         b.republish,
 		Subjects:          []string{b.subject(">")},
 		Storage:           jetstream.FileStorage,
 		Replicas:          log.Config.Replicas,
@@ -219,7 +235,7 @@ func (b *bucket) create(ctx context.Context) (jetstream.Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.log.cfg.Logger.Info("created the key-value bucket for the totals of usage", "bucket", b.name, "replicas", log.Config.Replicas,
+	b.log.cfg.Logger.Info("created the key-value bucket for "+b.holds, "bucket", b.name, "replicas", log.Config.Replicas,
 		"max_bytes", stream.CachedInfo().Config.MaxBytes)
 	return stream, nil
 }
@@ -257,6 +273,7 @@ func (b *bucket) checkFeatures(have jetstream.StreamConfig) error {
 		{"limits that discard new messages", have.Retention == jetstream.LimitsPolicy && have.Discard == jetstream.DiscardNew},
 		{"allow_direct", have.AllowDirect},
 		{"allow_msg_ttl", have.AllowMsgTTL},
+		{"the republish setting with which a node creates it", b.republish == nil || (have.RePublish != nil && *have.RePublish == *b.republish)},
 	} {
 		if !feature.present {
 			return fmt.Errorf("%w: the stream %s needs %s", errNoBucket, b.stream(), feature.name)

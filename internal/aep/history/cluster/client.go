@@ -26,8 +26,9 @@ var deniedSubscription = regexp.MustCompile(`Permissions Violation for Subscript
 // client is one client of nats.go, and what NATS has done with its lasting subscriptions.
 //
 // A node has five: for live messages, for other nodes' requests, for their leaving, for the
-// receipts of atomic batches, and the client's own for the answers to all requests. NATS forgets
-// one that it has refused, and the client makes it again only when it reconnects.
+// receipts of atomic batches, and the client's own for the answers to all requests. With kept questions,
+// it has a sixth for their records. NATS forgets one that it has refused, and the client makes it
+// again only when it reconnects.
 type client struct {
 	// Immutable once it is current.
 	*nats.Conn
@@ -42,7 +43,7 @@ type client struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	subjects map[string]bool // of the lasting subscriptions, except the client's own
-	denied   map[string]bool // those of all five that lack permission, since it last connected
+	denied   map[string]bool // those of all that lack permission, since it last connected
 }
 
 func (c *client) subscribe(subject string, handle nats.MsgHandler) error {

@@ -10,6 +10,7 @@
 //   - The bucket: a history.Bucket in a key-value bucket, which retention does not
 //     touch. An item is a head, and chunks if it is large. Only the head is ever
 //     replaced, by a compare-and-set, so a write shows whole or not at all.
+//   - Records: history.Records in a second bucket, which the first write creates.
 //   - Nodes: the list of live nodes, made from the heartbeats in the stream, and
 //     requests between nodes.
 //
