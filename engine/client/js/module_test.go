@@ -115,3 +115,8 @@ func TestNodeJoinsOnlyTheWritesOfABacklogOrACommand(t *testing.T) {
 func TestACallCopiesItsArgumentsAtOnce(t *testing.T) {
 	runNode(t, "testdata/copies.mjs")
 }
+
+// Covers R4980, R5073, R5074.
+func TestAKeptQuestionNeedsOnlyRequests(t *testing.T) {
+	runNode(t, "testdata/kept.mjs")
+}

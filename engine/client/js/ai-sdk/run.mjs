@@ -241,7 +241,7 @@ export class Run {
 
 	/** @type {Turn["ask"]} */
 	async #ask(prompt, { toolCallId, ...options } = {}) {
-		checkOptions("a turn's ask", options, (name) => !["run", "cause", "signal"].includes(name)); // the session checks the others
+		checkOptions("a turn's ask", options, (name) => !["run", "cause", "signal", "key", "wait", "repeatable"].includes(name)); // the session checks the others
 		const copies = Object.fromEntries(Object.entries(options).map(([name, value]) => [name, copyOf(value)]));
 		const { signal } = this.#turn;
 		const cause = toolCallId === undefined ? undefined : await this.#encoder.calls.causeOf(toolCallId, signal);

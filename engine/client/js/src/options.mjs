@@ -9,7 +9,7 @@ import { isObject, stringify } from "./values.mjs";
 const known = {
 	connect: ["url", "token", "keepToken", "agent", "commands", "onProblem", "maxPending", "timeout", "heartbeat"],
 	session: ["shared", "epoch", "source", "attributes"],
-	ask: ["options", "text", "from", "addressed", "digestOptional", "capture", "run", "step", "cause", "timeout", "signal"],
+	ask: ["options", "text", "from", "addressed", "digestOptional", "capture", "run", "step", "cause", "timeout", "signal", "key", "wait", "repeatable"],
 	reply: ["id", "join", "attributes"],
 	command: ["question", "id", "attributes", "timeout"],
 	sessions: ["filter", "since", "signal"],

@@ -30,6 +30,35 @@ function excerpt(text) {
 	return `${[...text].slice(0, 65_536).join("")}…`;
 }
 
+/** Checks and copies what a question says, and who may answer it. @param {string} prompt @param {api.AskOptions} given */
+export function wordingOf(prompt, given) {
+	const { options = [], text = false, from, addressed = false, digestOptional = false, capture = "full" } = given;
+	demand(isName(prompt) && prompt.trim() !== "", "the prompt must be a text");
+	demand(Array.isArray(options) && options.every(isName) && new Set(options).size === options.length, "options must be distinct, non-empty strings");
+	demand(options.length <= 16, "a question can have at most 16 options");
+	demand(!text || options.length === 0, "a question takes either options or text");
+	demand(from === undefined || (Array.isArray(from) && from.every((name) => isName(name) && !name.includes("*"))), "from must list exact names");
+	demand(!("from" in given) || from?.length, "from names nobody; leave it out to let anybody answer");
+	demand(!addressed || from !== undefined, "an addressed question needs names in from");
+	demand(typeof digestOptional === "boolean", "digestOptional must be true or false");
+	demand(levels.indexOf(capture) > 0, "a question's capture must be metadata, redacted or full");
+	const isPermission = !text && options.length === 0;
+	const choices = isPermission ? [{ id: "allow", label: "Allow" }, { id: "deny", label: "Deny" }] : options.map((id) => ({ id, label: id }));
+	const data = { kind: isPermission ? "permission" : "input", prompt, options: text ? undefined : choices };
+	return { data, from: [...from ?? []], capture };
+}
+
+/**
+ * Returns what ask makes of a valid answer.
+ * @param {{options?: {id: string}[]}} data the question's @param {{option: string, text: string}} answer @param {string} by @returns {api.Answer | SluiceError}
+ */
+export function outcomeOf(data, { option, text }, by) {
+	// In a conflict, readers offer only "deny", even if the question does not (R2506).
+	const isStop = option === "deny" && !data.options?.some(({ id }) => id === "deny");
+	if (isStop) return new SluiceError("cancelled", `the question was refused by ${by || "somebody"}`);
+	return { allowed: option === "allow", option, text, by };
+}
+
 export class Question {
 	#result = deferred();
 	#askedAt = performance.now();
@@ -42,28 +71,19 @@ export class Question {
 
 	/** @param {Session} session @param {string} prompt @param {api.AskOptions} given */
 	constructor(session, prompt, given) {
-		const { options = [], text = false, from, addressed = false, digestOptional = false, capture = "full", timeout = 3_600_000, run, step, cause } = given;
-		demand(isName(prompt) && prompt.trim() !== "", "the prompt must be a text");
-		demand(Array.isArray(options) && options.every(isName) && new Set(options).size === options.length, "options must be distinct, non-empty strings");
-		demand(options.length <= 16, "a question can have at most 16 options");
-		demand(!text || options.length === 0, "a question takes either options or text");
-		demand(from === undefined || (Array.isArray(from) && from.every((name) => isName(name) && !name.includes("*"))), "from must list exact names");
-		demand(!("from" in given) || from?.length, "from names nobody; leave it out to let anybody answer");
-		demand(!addressed || from !== undefined, "an addressed question needs names in from");
-		demand(typeof digestOptional === "boolean", "digestOptional must be true or false");
-		demand(levels.indexOf(capture) > 0, "a question's capture must be metadata, redacted or full");
+		const { addressed = false, digestOptional = false, timeout = 3_600_000, run, step, cause } = given;
+		const { data, from, capture } = wordingOf(prompt, given);
+		demand(given.wait !== false && !given.repeatable, "wait: false and repeatable need a key");
 		demand(isPositive(timeout) && timeout < 2 ** 31, "timeout must be a positive number of milliseconds, up to 24 days");
 		demand([run, step, cause].every((id) => id === undefined || isID(id)), "run, step and cause must be texts of 1 to 1,024 bytes");
-		const isPermission = !text && options.length === 0;
-		const choices = isPermission ? [{ id: "allow", label: "Allow" }, { id: "deny", label: "Deny" }] : options.map((id) => ({ id, label: id }));
 		this.session = session;
 		this.origin = { run, step, cause };
-		this.from = [...from ?? []];
+		this.from = from;
 		this.digestOptional = digestOptional;
 		this.capture = capture;
 		this.timeout = timeout;
 		this.data = {
-			kind: isPermission ? "permission" : "input", prompt, options: text ? undefined : choices, for: addressed ? this.from : undefined,
+			...data, for: addressed ? from : undefined,
 			respond_via: ["control"], expires_at: new Date(Date.now() + timeout).toISOString().replace(/\.\d+/, ""),
 		};
 	}
@@ -179,10 +199,9 @@ export class Question {
 		const answer = { option: option || undefined, text: excerpt(text) || undefined };
 		this.#note("attention.answered", { answer, by: by || String(command.agent).slice(0, 256), via: "control" }, { capture: this.capture, ...link });
 		this.#resolve("answered", link);
-		// In a conflict, readers offer only "deny", even if the question does not (R2506).
-		const isStop = option === "deny" && !this.data.options?.some(({ id }) => id === "deny");
-		if (isStop) return this.fail(new SluiceError("cancelled", `the question was refused by ${by || "somebody"}`));
+		const outcome = outcomeOf(this.data, { option, text }, by);
+		if (outcome instanceof SluiceError) return this.fail(outcome);
 		this.#close();
-		this.#result.resolve({ allowed: option === "allow", option, text, by });
+		this.#result.resolve(outcome);
 	}
 }

@@ -3,6 +3,7 @@
 import { entryOf } from "./entries.mjs";
 import { demand } from "./errors.mjs";
 import { envelope, pieceType } from "./events.mjs";
+import { askKept, withdrawKept } from "./kept.mjs";
 import { checkOptions } from "./options.mjs";
 import { Question } from "./question.mjs";
 import { isName } from "./values.mjs";
@@ -39,7 +40,10 @@ export class Session {
 		this.lastEpoch = lastEpoch;
 		this.source = `${publisher.relay.source}/session/${encodeURIComponent(name)}`;
 		/** @type {api.Session} */
-		this.handle = Object.freeze({ name, emit: this.emit.bind(this), ask: this.ask.bind(this), reply: this.reply.bind(this), release: this.release.bind(this) });
+		this.handle = Object.freeze({
+			name, emit: this.emit.bind(this), ask: this.ask.bind(this), reply: this.reply.bind(this), release: this.release.bind(this),
+			withdraw: (/** @type {string} */ key) => publisher.track(undefined, (call) => withdrawKept(this, key, call)),
+		});
 	}
 
 	/** Returns the other emitter's position, which this one repeats until it has numbered an event itself (R2759). */
@@ -95,6 +99,7 @@ export class Session {
 		checkOptions("ask", options);
 		const { sessions } = this.publisher;
 		options.signal?.throwIfAborted();
+		if ("key" in options) return this.publisher.track(options.signal, (call) => askKept(this, prompt, options, call));
 		demand(this.state !== "released", "the session is released: call session() again");
 		const latest = sessions.get(this.name) ?? this;
 		if (latest !== this) return latest.ask(prompt, options); // it gets the answers
