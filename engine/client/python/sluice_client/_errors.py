@@ -13,8 +13,8 @@ class SluiceError(Exception):
     """A failure of the client, the relay or the other party.
 
     kind is usage, unauthorized, unreachable, full, refused, rejected, unanswered,
-    timeout or cancelled. on_problem may also get slowed. reason is the relay's or the
-    agent's code, or "".
+    timeout, pending or cancelled. on_problem may also get slowed. reason is the relay's
+    or the agent's code, or "".
     """
 
     def __init__(self, kind: str, message: str, reason: str = "") -> None:

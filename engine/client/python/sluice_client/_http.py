@@ -61,7 +61,7 @@ class Body:
 
     async def read(self) -> bytes:
         """Returns the next bytes, or none at the end. A cancelled read loses nothing."""
-        if not self._chunked:  # the request has asked to close the connection
+        if not self._chunked:  # a length or a close ends it
             return await self._reader.read(_READ_BYTES)
         while not self._has_ended:
             is_damaged = self._rest.count(b"\n") > 1 or len(self._rest) > _READ_BYTES
@@ -92,6 +92,14 @@ class Body:
             self._left -= len(piece)
         self._rest = data[at:]
         return b"".join(pieces)
+
+    def frees_connection(self, size: int) -> bool:
+        """Reports whether another request can follow, after size bytes were read."""
+        if "close" in self.headers.get("connection", "").lower():
+            return False
+        if self._chunked:
+            return self._has_ended and self._rest == b"\r\n"
+        return self.headers.get("content-length") == str(size)
 
     def fail(self, error: Exception) -> None:
         """Makes the current or the next read raise an error."""

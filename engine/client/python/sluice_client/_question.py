@@ -56,8 +56,8 @@ def _are_names(names: Sequence[str]) -> bool:
     return not isinstance(names, str) and all(isinstance(n, str) and n for n in names)
 
 
-class Question:
-    """A question as its asker has worded it."""
+class Wording:
+    """What a question says, and who may answer it."""
 
     def __init__(
         self,
@@ -67,9 +67,7 @@ class Question:
         text: bool,
         people: Sequence[str],
         addressed: bool,
-        digest_optional: bool,
         capture: str,
-        timeout: float,
     ) -> None:
         require(isinstance(prompt, str) and prompt.strip(), "the prompt is empty")
         require(not (options and text), "a question takes options or text, not both")
@@ -84,22 +82,41 @@ class Question:
         )
         require("*" not in "".join(people), "from_ takes names, not patterns")
         require(people or not addressed, "an addressed question needs names in from_")
-        require(isinstance(digest_optional, bool), "digest_optional must be a bool")
         require(capture in _LEVELS[1:], "capture must be metadata, redacted or full")
-        require(0 < timeout < 1e9, "timeout must be a positive, finite time")
         self.capture = capture
-        self._people = tuple(people)
-        self._digest_optional = digest_optional
-        self._kind = "input" if options or text else "permission"
-        self._labels = {option: option for option in options}
-        if self._kind == "permission":
-            self._labels = {"allow": "Allow", "deny": "Deny"}
+        self.people = tuple(people)
+        self.addressed = addressed
+        self.kind = "input" if options or text else "permission"
+        self.labels = {option: option for option in options}
+        if self.kind == "permission":
+            self.labels = {"allow": "Allow", "deny": "Deny"}
 
-        self.data: Event = {"kind": self._kind, "prompt": prompt}
-        if labels := self._labels.items():
+        self.data: Event = {"kind": self.kind, "prompt": prompt}
+        if labels := self.labels.items():
             self.data["options"] = [{"id": id, "label": label} for id, label in labels]
-        if addressed:
-            self.data["for"] = list(people)
+
+    def answer_of(self, option: str, text: str, by: str) -> Answer | None:
+        """Returns a valid answer, or None for a denial that was not offered."""
+        # In a conflict, readers offer nothing but "deny" (R2506).
+        if option == "deny" and option not in self.labels:
+            return None
+        return Answer(option == "allow", option, text, by)
+
+
+class Question:
+    """A question that the client publishes itself, and whose answers it checks."""
+
+    def __init__(self, wording: Wording, digest_optional: bool, timeout: float) -> None:
+        require(isinstance(digest_optional, bool), "digest_optional must be a bool")
+        require(0 < timeout < 1e9, "timeout must be a positive, finite time")
+        self.capture = wording.capture
+        self._wording = wording
+        self._people = wording.people
+        self._labels = wording.labels
+        self._digest_optional = digest_optional
+        self.data = dict(wording.data)
+        if wording.addressed:
+            self.data["for"] = list(wording.people)
         self.data["respond_via"] = ["control"]
         self.data["expires_at"] = timestamp(timeout + 1, "seconds")  # not too early
         self._digest = digest(decode(encode(self.data)))
@@ -136,10 +153,8 @@ class Question:
         if option == "allow" and text:
             raise Rejection("invalid", _ALLOW_WITH_TEXT)
         takes_text = not self._labels
-        if option in self._labels or (takes_text and text and not option):
-            return Answer(option == "allow", option, text, by)
-        if option == "deny":  # in a conflict, readers offer nothing else (R2506)
-            return None
+        if option in (*self._labels, "deny") or (takes_text and text and not option):
+            return self._wording.answer_of(option, text, by)
         wanted = "text" if takes_text else "one of the question's options"
         raise Rejection("invalid", f"answer with {wanted}")
 
@@ -150,7 +165,7 @@ class Question:
         for option in self._labels or ["deny"]:
             if option.lower() == text.lower():
                 return option, ""
-        return ("deny" if text and self._kind == "permission" else ""), text
+        return ("deny" if text and self._wording.kind == "permission" else ""), text
 
     def _check_digests(self, data: Event) -> None:
         ceiling = data.get("sluiceceiling", "full")

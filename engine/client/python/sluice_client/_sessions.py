@@ -14,6 +14,7 @@ from ._backlog import Entry
 from ._base_session import BaseSession
 from ._errors import SluiceError, require
 from ._events import Event, encode, string
+from ._kept import KeptQuestions
 from ._outbox import Outbox
 from ._relay import Relay
 from ._writer import Writers
@@ -53,6 +54,7 @@ class Sessions(Generic[S]):
         self.relay = relay
         self.outbox = outbox
         self.asking: dict[str, dict[str, Asking]] = {}  # by session and id
+        self.kept = KeptQuestions(relay)
         self.writers = Writers()
         self.is_closing = False
         self._open: OrderedDict[str, _Record[S]] = OrderedDict()  # the last used last
