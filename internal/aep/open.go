@@ -112,6 +112,7 @@ func (m *Module) attach(h *surface.Host) *running {
 		MaxBodyBytes:   m.MaxBodyBytes,
 		MaxBatchEvents: m.MaxBatchEvents,
 		Exports:        m.exportLimits(),
+		Questions:      m.Questions,
 		MaxFrom:        m.MaxFrom,
 		Delay:          m.Delay,
 		WatchTick:      m.WatchTick,

@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/aep/board"
+	"github.com/sluice-relay/sluice/internal/aep/keeper"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
@@ -91,6 +92,8 @@ type Module struct {
 	// History is in NATS if Cluster is enabled, otherwise in the data directory.
 	History History
 	Cluster Cluster
+	// Questions bounds the records of kept questions, which are stored beside the history.
+	Questions keeper.Config
 	// MaxSubscriberAge is how long a subscriber stays on one node of a cluster; 0 for no limit.
 	MaxSubscriberAge time.Duration
 }
@@ -172,6 +175,10 @@ func (m *Module) Declare(s *settings.Set) {
 		"maximum age of the events in the stored history, at least 1m")
 	s.Add("SLUICE_HISTORY_SYNC", "on", settings.Enum(&h.Sync, "on off", true, false),
 		"sync the history to disk before acknowledging: on or off; with off, a power cut can lose acknowledged events")
+	s.Add(keeper.EnvBudget, "1GiB", settings.Bytes(&m.Questions.BudgetBytes, minHistoryBytes),
+		"size of the records of kept questions, beyond which new keys are refused; at least 1MiB")
+	s.Add(keeper.EnvRetention, "2160h", settings.Retention(&m.Questions.Retention, minHistoryAge),
+		"how long a kept question's record and key stay after its expiry, at least 1m")
 	s.Add(usage.EnvDays, "400", settings.Int(&m.UsageDays, 0, maxUsageDays),
 		"for how many days totals of tokens and cost are kept; 0 erases them")
 	c.declare(s)
@@ -242,6 +249,7 @@ func (c *Cluster) declare(s *settings.Set) {
 // Check implements surface.Checker. It refuses settings that have no effect.
 func (m *Module) Check(s *settings.Set, served bool, _ []surface.Route) {
 	const notServed = "it applies to the aep surface, which " + settings.EnvSurfaces + " leaves out"
+	const noHistory = "neither " + envHistory + " nor " + envCluster + " is set"
 	switch {
 	case m.IngestRate > 0 && m.IngestBurst == 0:
 		s.Fail(envIngestBurst, fmt.Errorf("\"0\" is %w: at least 1 with %s", settings.ErrRange, envIngestRate))
@@ -252,7 +260,11 @@ func (m *Module) Check(s *settings.Set, served bool, _ []surface.Route) {
 	case m.History.Enabled() && !served:
 		s.NoEffect(envHistory, notServed)
 	case !m.History.Enabled() && m.History.MaxAge != defaultHistoryAge:
-		s.NoEffect(envHistoryAge, "neither "+envHistory+" nor "+envCluster+" is set")
+		s.NoEffect(envHistoryAge, noHistory)
+	case !m.History.Enabled() && m.Questions.BudgetBytes != keeper.DefaultBudgetBytes:
+		s.NoEffect(keeper.EnvBudget, noHistory)
+	case !m.History.Enabled() && m.Questions.Retention != keeper.DefaultRetention:
+		s.NoEffect(keeper.EnvRetention, noHistory)
 	case !m.Cluster.Enabled() && m.Cluster.Name != defaultClusterName:
 		s.NoEffect(envClusterName, envCluster+" is not set")
 	case !m.Cluster.Enabled() && m.Cluster.Domain != "":

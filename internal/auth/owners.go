@@ -62,6 +62,15 @@ func (g *Grant) Holder() string {
 	return g.holderID
 }
 
+// Asker returns what stands for g as the asker of a kept question (R5012). It is Holder, except
+// that an issuer's tokens without a subject are one asker, so a renewed one finds its questions.
+func (g *Grant) Asker() string {
+	if t := g.token; t != nil && t.Sub == "" && t.Subject == "" {
+		return holderOf("issuer", t.Issuer)
+	}
+	return g.Holder()
+}
+
 // holderOf returns a digest, because a subject may be kilobytes long. The result is stored.
 func holderOf(names ...string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%x", names))

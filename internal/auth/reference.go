@@ -67,6 +67,19 @@ func (a *Auth) Resolve(ref Reference, now time.Time) (*Grant, error) {
 	}
 }
 
+// IsRevoked reports whether a reference's token has been removed or revoked. Unlike Resolve, it
+// ignores the token's expiry, the issuer's keys, and changes of its rights.
+func (a *Auth) IsRevoked(ref Reference) bool {
+	set := a.valid.Load()
+	switch {
+	case set == nil:
+		return true
+	case ref.Signed != nil:
+		return set.issuers.Revoke(ref.Signed.Token())
+	}
+	return len(ref.SHA256) != sha256.Size || set.digests.match(wordsOf([sha256.Size]byte(ref.SHA256))) == 0
+}
+
 func (s *tokenSet) resolveSigned(token *signed.Token, now time.Time) (*Grant, error) {
 	switch {
 	case !now.Before(token.Until):

@@ -2,6 +2,8 @@ package aepserver
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/keeper"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
@@ -65,8 +68,9 @@ func (s *Surface) findAndDelete(x *serve.Exchange, g *auth.Grant, d *deletion) {
 	s.deleteDurably(w, x, d)
 }
 
+// deleteDurably stores the marker, and then blanks the session's kept questions.
 func (s *Surface) deleteDurably(w *worker, x *serve.Exchange, d *deletion) {
-	err := s.store.Delete(d.fleet, d.session, func(erasure string, err error) {
+	answer := func(erasure string, err error) {
 		w.OnLoop(func() {
 			if err != nil {
 				d.log.Warn("session deletion not confirmed", "error", err)
@@ -75,6 +79,15 @@ func (s *Surface) deleteDurably(w *worker, x *serve.Exchange, d *deletion) {
 			}
 			respond(x, 200, queryFields, d.finish(erasure))
 		})
+	}
+	err := s.store.Delete(d.fleet, d.session, func(erasure string, err error) {
+		blank := func(context.Context) { answer(erasure, s.keeper.DeleteSession(d.fleet, d.session)) }
+		switch {
+		case err != nil, !s.keeper.IsEnabled():
+			answer(erasure, err)
+		case !s.keeper.Go(d.fleet.Name, blank):
+			answer(erasure, errors.New(keeper.TooManyCalls))
+		}
 	})
 	if err != nil {
 		unavailable(x, err.Error())

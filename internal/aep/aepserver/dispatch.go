@@ -25,6 +25,7 @@ type dispatch struct {
 	k      *socket
 	grant  *auth.Grant
 	ev     *aep.Event
+	whole  *aep.Event // for a kept question, the command with what its audit copy lacks; otherwise nil
 	client netip.Addr
 	fleets []*hub.Fleet // that the sender could reach when the command came
 	target control.Claimants
@@ -47,6 +48,8 @@ func (k *socket) onCommand(ev *aep.Event, msg []byte, denied hub.Denial) {
 	d.Frame = entry.TextFrame(msg)
 	d.fleets = k.s.hub.FleetsOf(d.grant)
 	switch {
+	case aep.IsKeptSession(d.Session):
+		d.findKept()
 	case !k.s.router.InCluster():
 		d.audit(k.s.router.FindClaimants(d.grant, d.Command))
 	case k.askNodes(d.findInCluster):
@@ -118,6 +121,8 @@ func (d *dispatch) OnStored(_ *aep.Event, err error) {
 	switch target := d.target.Claimant(); {
 	case d.why.Code != "":
 		d.conclude(d.why)
+	case d.whole != nil:
+		d.applyToKept()
 	case d.target.IsRemote():
 		if !k.askNodes(d.forwardToNode) {
 			d.conclude(control.Refusal{Code: aep.CodeLimitExceeded, Detail: control.TooManyAsking})
@@ -139,7 +144,7 @@ func (d *dispatch) recheck() {
 		d.why = control.Refusal{Code: aep.CodeUnauthorized, Detail: err.Error()}
 	} else if d.hasOutlivedFleet() {
 		d.why = targetErased
-	} else if d.why.Code == "" && !d.target.IsRemote() {
+	} else if d.why.Code == "" && !d.target.IsRemote() && d.whole == nil {
 		var found control.Claimants
 		found, d.why = s.router.ConfirmClaimant(d.grant, d.Command, d.target.Fleet)
 		if d.why.Code == "" {

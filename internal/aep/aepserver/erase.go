@@ -84,6 +84,9 @@ func (s *Surface) erase(name string, isForced bool) (body []byte, err error) {
 		return nil, errUnknownFleet
 	}
 	members, err := s.store.Erase(name)
+	if err == nil {
+		err = s.keeper.Erase(name)
+	}
 	if err == nil && s.cfg.FinishErasures != nil {
 		err = s.cfg.FinishErasures()
 	}
@@ -104,7 +107,10 @@ func (s *Surface) holdsFleet(name string) (bool, error) {
 	err := <-caughtUp
 	_, isCounted := s.cfg.Auth.CountsOfFleet(name) // the hub lacks a fleet that uses only aep-0.1
 	_, _, isKnown := s.hub.Trace(name)
-	return isCounted || isKnown || s.isWithheld(name), err
+	if found := isCounted || isKnown || s.isWithheld(name); found || err != nil {
+		return found, err
+	}
+	return s.keeper.HoldsFleet(name, time.Now())
 }
 
 func answerErasure(x *serve.Exchange, body []byte, err error) {

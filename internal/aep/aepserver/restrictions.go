@@ -19,13 +19,15 @@ var restrictions = append([]string{
 var filterAttributes = []string{
 	"id", "type", "subject", "source", "agent", "session", "run", "step", "epoch", "cause", "severity", "capture",
 	aep.AttrFleet, aep.AttrProject, aep.AttrPerson, aep.AttrOwner, aep.AttrHolder, aep.AttrBy, aep.AttrExclusive, aep.AttrUnowned, aep.AttrReason,
+	aep.AttrKept, aep.AttrAsker, aep.AttrKey,
 }
 
 // deleteParametersOf has the query parameters that a DELETE of each route reads, besides
 // access_token.
 var deleteParametersOf = map[string][]string{
-	"/sessions": {"session", "fleet"},
-	"/fleets":   {"fleet", "force"},
+	"/sessions":  {"session", "fleet"},
+	"/fleets":    {"fleet", "force"},
+	"/questions": {"session", "key"},
 }
 
 // refuseParameters answers 400 if a request would read or delete something other than its

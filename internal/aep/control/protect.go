@@ -1,6 +1,9 @@
 package control
 
-import "github.com/sluice-relay/sluice/internal/aep/hub"
+import (
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+)
 
 // ReportClaim tells a fleet's session summaries and replay buffers whether a session is
 // claimed, meaning that an agent is connected to receive its commands. The agent may be on
@@ -8,6 +11,9 @@ import "github.com/sluice-relay/sluice/internal/aep/hub"
 // could write their results in the wrong order, so each call checks the claims again after
 // writing, and repeats if they have changed.
 func (r *Router) ReportClaim(f *hub.Fleet, session string) {
+	if aep.IsKeptSession(session) { // package keeper reports those
+		return
+	}
 	claimed := r.isClaimed(f, session)
 	for {
 		f.Summaries.SetClaimed(session, claimed)

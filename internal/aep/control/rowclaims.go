@@ -10,8 +10,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
 
+// keptClaim is the relay's own claim on the session of a live kept question.
+var keptClaim = summary.Claim{Connected: true, Commands: `["control.attention.respond","control.cancel"]`}
+
 // localClaim describes a session's claimants on this node (R1105). Any goroutine.
 func localClaim(f *hub.Fleet, session string) (c summary.Claim) {
+	if aep.IsKeptSession(session) && f.Summaries.IsConnected(session) {
+		return keptClaim
+	}
 	var hello *aep.Hello
 	f.EachClaimOn(session, func(k *hub.Claimant) bool {
 		c.Connected = true

@@ -255,6 +255,9 @@ func (j *Journal) Close(ctx context.Context) (err error) {
 // Done is closed when the journal stops, after Close or a fatal error.
 func (j *Journal) Done() <-chan struct{} { return j.ctx.Done() }
 
+// Context returns a context that ends when Done is closed.
+func (j *Journal) Context() context.Context { return j.ctx }
+
 // Err returns the fatal error that stopped the journal, or nil.
 func (j *Journal) Err() error {
 	if err := context.Cause(j.ctx); !errors.Is(err, ErrClosed) {

@@ -149,3 +149,21 @@ func (s *segment) previous(hash, offset uint64) (found uint64, ok bool) {
 	}
 	return 0, false
 }
+
+// DeletionOf returns the place of a session's latest deletion marker that the log still has, or zero.
+func (j *Journal) DeletionOf(fleet, session string) Cursor {
+	j.index.mu.RLock()
+	defer j.index.mu.RUnlock()
+	return j.index.deleted[sessionKey{fleet, session}]
+}
+
+// Deletions lists, by fleet, the sessions for which DeletionOf has a marker.
+func (j *Journal) Deletions() map[string][]string {
+	j.index.mu.RLock()
+	defer j.index.mu.RUnlock()
+	all := map[string][]string{}
+	for key := range j.index.deleted {
+		all[key.fleet] = append(all[key.fleet], key.name)
+	}
+	return all
+}

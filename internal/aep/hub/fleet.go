@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
@@ -89,7 +90,8 @@ func (h *Hub) newFleetLocked(name string, left remains, buffers *session.Buffers
 	f.lines.init()
 	buffers.ExpectSkips(func(session string) bool { return summary.OriginOf(session).SkipsSeq() })
 	f.Summaries = h.Summaries.NewTable(f.shownName(), func(shareBytes int64) { h.warnOfForgottenQuestions(f, shareBytes) })
-	buffers.Protect(f.Summaries.IsConnected)
+	// Kept questions wait for days, and would leave no buffer to the other sessions.
+	buffers.Protect(func(session string) bool { return !aep.IsKeptSession(session) && f.Summaries.IsConnected(session) })
 	return f
 }
 

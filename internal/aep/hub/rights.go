@@ -50,6 +50,8 @@ func (f *Fleet) publishRefusal(g *auth.Grant, ev *aep.Event) string {
 	switch {
 	case !g.Can(auth.Publish):
 		return MissingRight(auth.Publish)
+	case aep.IsKeptSession(ev.Session()):
+		return "only the relay publishes into the session of a kept question"
 	case g.Filter == nil:
 	case !g.Filter.Match(ev):
 		return "the event does not match the token's filter"
@@ -89,7 +91,7 @@ func (k *Claimant) claimWithin(filter *aep.Filter, session string) bool {
 func (f *Fleet) MayClaim(g *auth.Grant, agent, session string) bool {
 	filter := g.Filter
 	switch {
-	case !g.Can(auth.Publish):
+	case !g.Can(auth.Publish), aep.IsKeptSession(session):
 		return false
 	case !actsFor(g, f.OwnershipOf(session)):
 		return false

@@ -118,7 +118,7 @@
 // says otherwise.
 //
 // The package knows no route and parses no request. A Reader refers to its connection only to
-// wake it and to send it cursors. [Hooks] has the two things that the store needs of the server.
+// wake it and to send it cursors. [Hooks] has what the store needs of the server.
 //
 // # Rejected designs
 //

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -117,6 +118,9 @@ func (k *sink) Restored() {
 	k.derived.Restored()
 	k.s.restoring.Store(false)
 	k.s.hub.Auth.ForgetChecks() // checks for erased fleets' data fail during recovery; repeat them
+	if tell := k.s.hooks.OnRestored; tell != nil {
+		tell()
+	}
 }
 
 // endPeers ends some streams and sockets, and waits for that.
@@ -185,6 +189,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		if r.Kind == history.KindDelete {
 			k.derived.BeforeDeletion(f, r)
 			k.s.hub.DropSession(f, r.Session, summary.PlaceOf(r.After))
+			if tell := k.s.hooks.OnDeletion; tell != nil {
+				tell(f.Name, strings.Clone(r.Session))
+			}
 			continue
 		}
 		ev, err := entry.ParseRecord(&k.scanner, r)

@@ -65,6 +65,13 @@ func (i *Issuer) checkRevoked(c *Claims, sub string) error {
 	return nil
 }
 
+// Revoke reports whether no table lists a token's issuer and subject, or that table revokes it.
+func (s Issuers) Revoke(t *Token) bool {
+	tables := s[t.Issuer]
+	n := tableFor(tables, t.Sub)
+	return n < 0 || tables[n].checkRevoked(&t.Claims, t.Sub) != nil
+}
+
 // LongestSkew returns the longest skew of the tables, or the default if there are none.
 func LongestSkew(tables []*Issuer) time.Duration {
 	if len(tables) == 0 {

@@ -10,7 +10,7 @@ import (
 )
 
 // serverOrder lists the packages of the aep surface's server. Each imports only earlier ones.
-var serverOrder = expand("internal/aep/{usage,summary,entry,hub,derived,store,control,listing,otlpintake,aepserver}")
+var serverOrder = expand("internal/aep/{usage,summary,entry,hub,derived,store,control,keeper,listing,otlpintake,aepserver}")
 
 func checkServerOrder(name, imported string, _ bool) string {
 	if from := slices.Index(serverOrder, name); from >= 0 && slices.Index(serverOrder, imported) > from {

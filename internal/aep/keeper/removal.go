@@ -1,0 +1,242 @@
+package keeper
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
+)
+
+// This file applies deletions and erasures to the records. The node that gets the request does so
+// before it answers. But that node may die after the marker, or be of a release without records.
+// So every node also applies each marker that it reads, and at a start all that the log still has.
+
+const (
+	maxChores = 4096
+	// maxBlanking bounds the records of one session that are blanked at once, and share commits.
+	maxBlanking = 32
+)
+
+// chore is a deletion to apply. Without a session it is an erasure, and the zero value stands for all.
+type chore struct{ fleet, session string }
+
+// DeleteSession blanks the records of which a session is the asking one, or the own. Call it after
+// the session's marker is stored. It blocks.
+func (k *Keeper) DeleteSession(f *hub.Fleet, session string) error {
+	return k.eachOfSession(f.Name, session, func(ctx context.Context, id string) error {
+		return k.blank(ctx, f, id, func(r *Record) bool { return r.Session == session || r.OwnSession() == session })
+	})
+}
+
+// blank blanks a record if isDeleted says so or a marker covers it, and has its events deleted.
+func (k *Keeper) blank(ctx context.Context, f *hub.Fleet, id string, isDeleted func(*Record) bool) error {
+	r, _, err := k.change(ctx, f, id, func(r *Record, now time.Time) (bool, error) {
+		if r.State == "" || r.Deleted || !isDeleted(r) {
+			return false, nil
+		}
+		r.blank(now)
+		return true, nil
+	})
+	if err != nil || r.State == "" {
+		return err
+	}
+	return k.publish(f, r)
+}
+
+// eachOfSession runs work for the records of a session that still have their texts in the store or
+// the log, and returns one of the errors.
+func (k *Keeper) eachOfSession(fleet, session string, work func(ctx context.Context, id string) error) error {
+	if k.records == nil {
+		return nil
+	}
+	var (
+		running sync.WaitGroup
+		slots   = make(chan struct{}, maxBlanking)
+		failed  = make(chan error, 1)
+	)
+	visit := func(s history.Stored) bool {
+		if r, err := Decode(s); s.Revision == 0 || (err == nil && r.Deleted && !r.Purge) {
+			return true
+		}
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			ctx, cancel := k.context()
+			defer cancel()
+			if err := work(ctx, s.ID); err != nil {
+				select {
+				case failed <- err:
+				default:
+				}
+			}
+		})
+		return true
+	}
+	err := k.visitSession(fleet, session, visit)
+	running.Wait()
+	close(failed)
+	return cmp.Or(unlessAbsent(err), <-failed)
+}
+
+func (k *Keeper) visitSession(fleet, session string, visit func(history.Stored) bool) error {
+	if !aep.IsKeptSession(session) {
+		return k.records.OfSession(k.life, fleet, prefixOf(fleet, session), visit)
+	}
+	ctx, cancel := k.context()
+	defer cancel()
+	s, err := k.records.Get(ctx, fleet, idOfSession(session))
+	if err == nil {
+		visit(s)
+	}
+	return err
+}
+
+// unlessAbsent lets deletions and erasures work for a relay that has no access to any record.
+func unlessAbsent(err error) error {
+	if errors.Is(err, history.ErrNoRecords) {
+		return nil
+	}
+	return err
+}
+
+// hasMarker reports whether either session of a question has been deleted since it was asked. The
+// node that asked may have been behind in the log, and its clock may be wrong, so both must agree.
+func (k *Keeper) hasMarker(r *Record) bool {
+	follows := func(session string) bool {
+		marker := k.journal.DeletionOf(r.Fleet, session)
+		return marker.Batch > r.Batch && marker.Time >= r.Asked.UnixMilli()
+	}
+	return follows(r.Session) || follows(r.OwnSession())
+}
+
+// OnDeletion must be called for each deletion marker that the log brings. It does not block.
+func (k *Keeper) OnDeletion(fleet, session string) { k.addChore(chore{fleet, session}) }
+
+// eraOf returns the history.Stored.Era of a fleet's records.
+func (k *Keeper) eraOf(fleet string) int64 {
+	if at := k.hub.ErasedAt(fleet); !at.IsZero() {
+		return at.UnixMilli()
+	}
+	return 0
+}
+
+// isErased reports whether a record belongs to a fleet that has been erased, and is about to be removed.
+func (k *Keeper) isErased(s history.Stored) bool { return s.Era < k.eraOf(s.Fleet) }
+
+func (k *Keeper) onErasure(e hub.Erasure) {
+	k.mu.Lock()
+	for _, q := range k.live {
+		if q.fleet == e.Fleet {
+			k.dropLocked(q)
+		}
+	}
+	k.mu.Unlock()
+	k.addChore(chore{fleet: e.Name})
+}
+
+// Erase removes the records that a fleet had before its latest erasure. It blocks.
+func (k *Keeper) Erase(fleet string) error {
+	era := k.eraOf(fleet)
+	if k.records == nil || era == 0 {
+		return nil
+	}
+	return unlessAbsent(k.records.Erase(k.life, fleet, era))
+}
+
+// HoldsFleet reports whether a fleet has a record that was asked by a time. It blocks.
+func (k *Keeper) HoldsFleet(fleet string, until time.Time) (found bool, _ error) {
+	if k.records == nil {
+		return false, nil
+	}
+	err := k.records.List(k.life, history.RecordQuery{Fleet: fleet}, func(s history.Stored) bool {
+		r, err := Decode(s)
+		found = !k.isErased(s) && (err != nil || !r.Asked.After(until))
+		return !found
+	})
+	return found, unlessAbsent(err)
+}
+
+// addChore does nothing during a recovery, after which all chores are done.
+func (k *Keeper) addChore(c chore) {
+	if k.records == nil || k.store.Restoring() {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.chores) >= maxChores {
+		clear(k.chores)
+		c = chore{}
+	}
+	k.chores[c] = struct{}{}
+	if !k.doesChores {
+		k.doesChores = true
+		go k.doChores()
+	}
+}
+
+func (k *Keeper) doChores() {
+	for c, ok := k.nextChore(); ok; c, ok = k.nextChore() {
+		if err := k.do(c); err != nil && k.life.Err() == nil {
+			k.warn("cannot apply a deletion or an erasure to the kept questions; retrying", err)
+			sleep(k.life, maxPause)
+			k.addChore(c)
+		}
+	}
+}
+
+func (k *Keeper) nextChore() (_ chore, ok bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for c := range k.chores {
+		delete(k.chores, c)
+		return c, true
+	}
+	k.doesChores = false
+	return chore{}, false
+}
+
+func (k *Keeper) do(c chore) error {
+	switch {
+	case c.fleet == "":
+		return k.applyAllMarkers()
+	case c.session == "":
+		return k.Erase(c.fleet)
+	}
+	f := k.hub.Recall(c.fleet)
+	if f == nil { // it has been erased since
+		return nil
+	}
+	return k.eachOfSession(c.fleet, c.session, func(ctx context.Context, id string) error {
+		return k.blank(ctx, f, id, func(*Record) bool { return false })
+	})
+}
+
+// applyAllMarkers also tells the hub of the fleets that have nothing left but records.
+func (k *Keeper) applyAllMarkers() (failed error) {
+	fleets, err := k.records.Charges(k.life)
+	if err != nil {
+		return unlessAbsent(err)
+	}
+	for fleet := range fleets {
+		failed = cmp.Or(failed, k.Erase(fleet))
+		isHeld, err := k.HoldsFleet(fleet, time.Now())
+		if isHeld {
+			k.hub.KeepName(fleet, 0)
+		}
+		failed = cmp.Or(failed, err)
+	}
+	for fleet, sessions := range k.journal.Deletions() {
+		if _, hasRecords := fleets[fleet]; !hasRecords {
+			continue
+		}
+		for _, session := range sessions {
+			failed = cmp.Or(failed, k.do(chore{fleet, session}))
+		}
+	}
+	return failed
+}
