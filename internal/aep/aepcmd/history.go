@@ -87,7 +87,8 @@ Events stored since the backup are lost, and sessions deleted since then return.
 So do fleets that were erased since; the command names them if it can still read
 the file that it replaces.
 The history gets a new boot ID, and consumers that resume are told of the gap.
-For a cluster, use "nats stream restore".`
+Kept questions that were open, or answered but not taken, become void.
+For a cluster, use "nats stream restore", and then "sluice history void".`
 
 func (a *app) historyCommand() *cli.Command {
 	return &cli.Command{
@@ -109,8 +110,9 @@ func (a *app) historyCommand() *cli.Command {
 			},
 			{Name: "backup", Usage: "copy history.db to a file or standard output", ArgsUsage: "FILE", Description: historyBackupHelp, Action: a.onBackup(a.backUp)},
 			{Name: "restore", Usage: "replace history.db with a backup", ArgsUsage: "FILE", Description: historyRestoreHelp, Action: a.onBackup(a.restore)},
+			{Name: "void", Usage: "void a cluster's live kept questions after a restore", Description: historyVoidHelp, Action: a.runHistoryVoid},
 		},
-		Action: cmdline.RequireSubcommand("export, backup or restore"),
+		Action: cmdline.RequireSubcommand("export, backup, restore or void"),
 	}
 }
 

@@ -12,15 +12,33 @@ type source struct{ *Log }
 
 // OpenSource connects to an existing stream in order to read it.
 func OpenSource(ctx context.Context, cfg Config) (history.Source, error) {
+	l, err := connectExisting(ctx, cfg, func(l *Log) string { return l.stream })
+	if err != nil {
+		return nil, err
+	}
+	return source{l}, nil
+}
+
+// OpenRecords connects to the kept questions of an existing cluster, without becoming a node. It
+// fails if they have no bucket, so that a wrong name does not pass for one without questions.
+func OpenRecords(ctx context.Context, cfg Config) (records history.Records, disconnect func(), err error) {
+	l, err := connectExisting(ctx, cfg, func(l *Log) string { return l.records.bucket.stream() })
+	if err != nil {
+		return nil, nil, err
+	}
+	return l.records, l.conn.close, nil
+}
+
+func connectExisting(ctx context.Context, cfg Config, streamOf func(*Log) string) (*Log, error) {
 	l, err := connectLog(cfg)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := l.find(ctx, l.stream); err != nil {
+	if _, err := l.find(ctx, streamOf(l)); err != nil {
 		l.conn.close()
-		return nil, fmt.Errorf("open the JetStream stream %q (SLUICE_CLUSTER_NAME): %w", l.stream, err)
+		return nil, fmt.Errorf("open the JetStream stream %q (SLUICE_CLUSTER_NAME): %w", streamOf(l), err)
 	}
-	return source{l}, nil
+	return l, nil
 }
 
 // Close implements history.Source.
