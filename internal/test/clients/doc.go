@@ -13,8 +13,8 @@
 //	{"n":1,"error":{"kind":"full","reason":"","message":"..."}}
 //
 // The operations are those of the API, with its arguments as members and times in
-// milliseconds: connect, session, emit, send, release, flush, close, ask, reply, command,
-// sessions, follow and watch. There are these additions:
+// milliseconds: connect, session, emit, send, release, flush, close, ask, withdraw, reply,
+// command, sessions, follow and watch. There are these additions:
 //
 //   - connect: token_from names a file for a token function to read. commands lists
 //     the types that get the driver's handler. async_problems makes onProblem

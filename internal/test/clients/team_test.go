@@ -104,7 +104,7 @@ type event struct {
 	ID, Type, Time, Source, Agent, Session, Subject, Cause, Run, Capture, Severity string
 	Seq, Epoch                                                                     int64
 	Data                                                                           json.RawMessage
-	SluiceBy, SluiceReason, SluiceOwner                                            string
+	SluiceBy, SluiceReason, SluiceOwner, SluiceKey                                 string
 	Step, ChatUser                                                                 string
 	SluiceExclusive                                                                bool
 
@@ -120,9 +120,15 @@ func (e *event) UnmarshalJSON(text []byte) error {
 func (e event) MarshalJSON() ([]byte, error) { return []byte(e.text), nil }
 
 // stored returns a session's events in the relay's log, without repeats.
-func (m *team) stored(session string) (events []event) {
+func (m *team) stored(session string) []event {
 	m.t.Helper()
-	query := url.Values{"cursor": {"start"}, "live": {"0"}, "filter": {`{"session":"` + session + `"}`}}
+	return m.matching(`{"session":"` + session + `"}`)
+}
+
+// matching is stored for any filter.
+func (m *team) matching(filter string) (events []event) {
+	m.t.Helper()
+	query := url.Values{"cursor": {"start"}, "live": {"0"}, "filter": {filter}}
 	r, err := relaytest.Get(m.plain, relaytest.WithToken("/stream?"+query.Encode(), machine.operator), poll.Patience)
 	must(m.t, err)
 	seen := map[string]bool{}

@@ -109,11 +109,13 @@ const operations = {
 		isClosed = true;
 		return client.close();
 	},
-	ask({ n, prompt, options, text, from, addressed, digest_optional: digestOptional, capture, timeout, run, step, cause, ...request }) {
+	ask({ n, prompt, options, text, from, addressed, digest_optional: digestOptional, capture, timeout, run, step, cause, key, wait, repeatable, ...request }) {
 		const withdrawal = new AbortController();
 		questions.set(n, withdrawal);
-		return sessionOf(request).ask(prompt, { options, text, ...(from !== undefined && { from }), addressed, digestOptional, capture, timeout, run, step, cause, signal: withdrawal.signal }).finally(() => questions.delete(n));
+		const given = { ...(from !== undefined && { from }), ...(key !== undefined && { key }), signal: withdrawal.signal };
+		return sessionOf(request).ask(prompt, { options, text, addressed, digestOptional, capture, timeout, run, step, cause, wait, repeatable, ...given }).finally(() => questions.delete(n));
 	},
+	withdraw: ({ key, ...request }) => sessionOf(request).withdraw(key),
 	abort: ({ target }) => questions.get(target)?.abort(),
 	command: ({ session, type, data, question, id, attributes, timeout }) => client.command(session, type, data, { question, id, attributes, timeout }),
 	follow({ filter, cursor, last, fleet, delay, transport, compress, show_fleet: showFleet }) {

@@ -111,7 +111,8 @@ def session_options(request: Request) -> dict[str, Any]:
 
 def ask_options(request: Request) -> dict[str, Any]:
     names = ("options", "text", "from", "addressed", "capture", "timeout")
-    return options(request, *names, "digest_optional", "run", "step", "cause")
+    kept = ("key", "wait", "repeatable")
+    return options(request, *names, *kept, "digest_optional", "run", "step", "cause")
 
 
 def command_options(request: Request) -> dict[str, Any]:
@@ -250,6 +251,8 @@ class AsyncDriver:
             case "ask":
                 ask = self.session(request).ask
                 return plain(await ask(request["prompt"], **ask_options(request)))
+            case "withdraw":
+                return await self.session(request).withdraw(request["key"])
             case "abort":
                 if task := self.tasks.get(request["target"]):
                     task.cancel()
@@ -347,6 +350,8 @@ class BlockingDriver:
             case "ask":
                 ask = self.session(request).ask
                 return plain(ask(request["prompt"], **ask_options(request)))
+            case "withdraw":
+                return self.session(request).withdraw(request["key"])
             case "command":
                 return self.client.command(**command_options(request))
             case "follow":

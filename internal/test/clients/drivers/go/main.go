@@ -36,7 +36,9 @@ type request struct {
 	Timeout, Heartbeat      time.Duration
 	Delay, Join             *time.Duration
 	Commands, Options, From []string
-	Addressed               bool
+	Addressed, Repeatable   bool
+	Key                     string
+	Wait                    *bool
 	DigestOptional          bool `json:"digest_optional"`
 	Session, Type, ID       string
 	Prompt, Capture, Cursor string
@@ -133,8 +135,11 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 		a, err := d.session(r).Ask(ctx, client.Question{
 			Prompt: r.Prompt, Options: r.Options, Text: r.Text, From: r.From, Capture: r.Capture, Timeout: r.Timeout,
 			Addressed: r.Addressed, DigestOptional: r.DigestOptional, Run: r.Run, Step: r.Step, Cause: r.Cause,
+			Key: r.Key, NoWait: r.Wait != nil && !*r.Wait, Repeatable: r.Repeatable,
 		})
 		return object{"allowed": a.Allowed, "option": a.Option, "text": a.Text, "by": a.By}, err
+	case "withdraw":
+		return d.session(r).Withdraw(ctx, r.Key)
 	case "abort":
 		if cancel, running := d.cancels.Load(r.Target); running {
 			cancel.(context.CancelFunc)()
