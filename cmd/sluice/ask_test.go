@@ -37,7 +37,7 @@ type askWorld struct {
 	ada      auth.Invitation
 }
 
-func newAskWorld(t *testing.T, moreAccess string) *askWorld {
+func newAskWorld(t *testing.T, moreAccess string, moreSettings ...string) *askWorld {
 	root, port := t.TempDir(), testrelay.FixedPort(t)
 	file := filepath.Join(root, "etc", "sluice", "access.toml")
 	fixture.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
@@ -50,6 +50,7 @@ func newAskWorld(t *testing.T, moreAccess string) *askWorld {
 	access, err := os.ReadFile(file)
 	fixture.NoError(t, err)
 	w := &askWorld{t: t, ada: ada, settings: []string{"AEP_PORT=" + port, testrelay.Access(t, string(access)+"\n"+moreAccess)}}
+	w.settings = append(w.settings, moreSettings...)
 	w.relay = cmdtest.Serve(t, w.settings...)
 	return w
 }

@@ -104,8 +104,7 @@ func (l *keptLink) Send(ctx context.Context, method string, query url.Values, bo
 	}
 	request.URL.RawQuery = query.Encode()
 	request.Header = headerWith(token)
-	request.Header.Set("Content-Type", "application/json")
-	request.Header["Idempotency-Key"] = nil // package http then repeats it if an idle connection was closed
+	kept.Describe(request.Header)
 	response, err := r.pool.RoundTrip(request)
 	return response, transport.WithSchemeAdvice(err)
 }

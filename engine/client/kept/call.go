@@ -42,6 +42,12 @@ type Link interface {
 	Worked()
 }
 
+// Describe adds the headers that a request for [Path] needs besides its token and version.
+func Describe(h http.Header) {
+	h.Set("Content-Type", "application/json")
+	h["Idempotency-Key"] = nil // is not sent, but lets package http retry if an idle connection was closed
+}
+
 // Outage means that the relay was away for too long. The last request may have had its effect.
 type Outage struct{ Cause error }
 

@@ -90,11 +90,20 @@ Secrets are redacted as the adapter does it, with the adapter's saved --secret-e
 email address or a phone number. The board shows up to 8 KiB of a command, and 1 KiB
 of the question beside it.
 
---json prints "outcome" (allowed, denied, answered, stopped or timeout), "option",
-"text" and "by". If the relay does not name the sender, "by_unverified" replaces "by".
+With --key, the relay keeps the question, and a signal ends only the wait. The same
+command, on any host, finds the question or its answer. Only one call gets an Allow.
+The key and the names of --for are published without redaction.
 
-Exit status: 0 allowed or answered, 1 failure or withdrawn, 3 denied or stopped from
-the board, 4 no answer in time, 78 usage error.`
+   sluice ask --key "deploy-$BUILD" "Deploy build $BUILD?" && ./deploy
+   sluice ask --key "deploy-$BUILD" --withdraw
+
+--json prints "outcome" (allowed, denied, answered, stopped or timeout; with --key
+also pending, taken, differs or void), "option", "text" and "by". If the relay does
+not name the sender, "by_unverified" replaces "by".
+
+Exit status: 0 allowed or answered, 1 failure or interrupted, 3 denied or stopped,
+4 no answer in time, 5 another call has taken the answer, 75 still open with
+--no-wait, 78 usage error. --withdraw exits with 0, or with 5 if it comes too late.`
 
 func (a *app) askCommand() *cli.Command {
 	return &cli.Command{
@@ -113,7 +122,11 @@ func (a *app) askCommand() *cli.Command {
 			&cli.StringSliceFlag{Name: "for", Usage: "take an answer only from `NAME,...`; may be repeated"},
 			&cli.BoolFlag{Name: "addressed", Usage: "publish the names of --for, so that the board offers the answers only to them"},
 			&cli.BoolFlag{Name: flagDigestOptional, Usage: digestOptionalUsage},
-			&cmdline.DurationFlag{Name: "timeout", Usage: "wait this `DURATION` for an answer", Value: defaultAskTimeout},
+			&cmdline.DurationFlag{Name: "timeout", Usage: "wait this `DURATION` for an answer", Value: defaultAskTimeout, DefaultText: "1h, or 3 days with --key"},
+			&cli.StringFlag{Name: flagKey, Usage: "let the relay keep the question under `KEY`, so that it outlives this call", DefaultText: "none"},
+			&cli.BoolFlag{Name: flagNoWait, Usage: "with --key: exit with 75 while the question is open"},
+			&cli.BoolFlag{Name: flagRepeatable, Usage: "with --key: let later calls with this flag get the same answer"},
+			&cli.BoolFlag{Name: flagWithdraw, Usage: "end the question of --key instead of asking"},
 			&cli.BoolFlag{Name: "json", Usage: "print the answer as a JSON object"},
 			&cli.StringFlag{Name: "project-name", Usage: "the project's `NAME`, or none", DefaultText: "the repository's folder"},
 			&cli.StringFlag{Name: "person", Usage: "the `NAME` of the person who asks, or none", DefaultText: "the login name"},
@@ -125,7 +138,11 @@ func (a *app) askCommand() *cli.Command {
 }
 
 func (a *app) runAsk(ctx context.Context, cmd *cli.Command) error {
-	q, err := a.askQuery(cmd)
+	var q hooks.Query
+	err := checkKeptFlags(cmd)
+	if err == nil && !cmd.Bool(flagWithdraw) {
+		q, err = a.askQuery(cmd)
+	}
 	if err != nil {
 		return cmdline.UsageError{Err: fmt.Errorf("ask: %w", err)}
 	}
@@ -137,16 +154,32 @@ func (a *app) runAsk(ctx context.Context, cmd *cli.Command) error {
 	defer stop()
 	ctx, release := a.UntilAbandoned(ctx)
 	defer release()
+	switch {
+	case cmd.Bool(flagWithdraw):
+		return a.withdrawKept(ctx, cmd, cfg)
+	case cmd.IsSet(flagKey):
+		return a.askKept(ctx, cmd, q, cfg)
+	}
 	verdict, err := ask.Run(ctx, q, cfg)
 	switch {
 	case errors.Is(err, ask.ErrTimeout):
-		if cmd.Bool("json") {
-			_ = json.NewEncoder(a.JSONOut()).Encode(askAnswer{Outcome: "timeout"}) // the exit code says the same
-		}
-		return cli.Exit("ask: "+err.Error(), exitUnanswered)
+		return a.withoutAnswer(cmd, "timeout", err.Error(), exitUnanswered)
 	case err != nil:
 		return cmdline.WithTokenHint(cmd, "ask", err)
 	}
+	return a.printVerdict(cmd, q, verdict)
+}
+
+// withoutAnswer ends a call that has no answer to print.
+func (a *app) withoutAnswer(cmd *cli.Command, outcome, why string, code int) error {
+	if cmd.Bool("json") {
+		_ = json.NewEncoder(a.JSONOut()).Encode(askAnswer{Outcome: outcome}) // the exit code says the same
+	}
+	return cli.Exit("ask: "+why, code)
+}
+
+// printVerdict prints what a person has decided, and returns the exit code for it.
+func (a *app) printVerdict(cmd *cli.Command, q hooks.Query, verdict hooks.Verdict) (err error) {
 	answer := answerOf(q, verdict)
 	if cmd.Bool("json") {
 		err = json.NewEncoder(a.JSONOut()).Encode(answer)
@@ -282,6 +315,13 @@ func (a *app) askConfig(cmd *cli.Command) (cfg ask.Config, err error) {
 	}
 	variables := adapter.Instance{SecretVariables: strings.Join(append(cmd.StringSlice("secret-env"), s.SecretVariables), ",")}
 	secrets := append(variables.Secrets(a.Variable), relay.Token, relay.ForPublishing().Token, s.Token, s.HookKey)
+	isInKey := func(secret string) bool {
+		secret = strings.TrimSpace(secret)
+		return secret != "" && strings.Contains(cmd.String(flagKey), secret)
+	}
+	if slices.ContainsFunc(secrets, isInKey) {
+		return cfg, cmdline.UsageError{Err: errors.New("ask: --key contains a token or the value of a --secret-env, and a key is published as it is")}
+	}
 	home, _ := os.UserHomeDir()
 	return ask.Config{
 		Relay: relay.ForPublishing(), Names: s,

@@ -43,6 +43,14 @@ type Config struct {
 	FirstContact time.Duration
 }
 
+// eventOf reduces a draft to the level "redacted" (R2257).
+func (c Config) eventOf(d hooks.Draft) outbox.Event {
+	c.Names.Capture = "redacted"
+	c.Names.AttentionCapture = "redacted"
+	event, _ := c.Names.EventOf(d, hooks.InquiryAgent, c.Redactor, time.Now()) // only titles are left out
+	return event
+}
+
 // asker is the state of one call of Run. One goroutine uses it.
 type asker struct {
 	Config
@@ -85,7 +93,6 @@ func Run(ctx context.Context, q hooks.Query, cfg Config) (hooks.Verdict, error) 
 	if gaveWay {
 		a.link = openLink(cfg.Relay, host, cfg.Notice)
 	}
-	a.Names.Capture, a.Names.AttentionCapture = "redacted", "redacted"
 
 	inquiry, drafts := hooks.NewInquiry(q, hooks.Options{NewID: newID, Owner: cfg.Names.Owner}, time.Now())
 	a.inquiry = inquiry
@@ -190,7 +197,7 @@ func (a *asker) command(c command) {
 // publish sends the drafts and returns their texts.
 func (a *asker) publish(drafts []hooks.Draft) (texts [][]byte) {
 	for _, d := range drafts {
-		event, _ := a.Names.EventOf(d, hooks.InquiryAgent, a.Redactor, time.Now()) // only titles are left out
+		event := a.eventOf(d)
 		if data, ok := event.Data.(map[string]any); ok && d.Data["for"] != nil {
 			// Redacted as an email address, a name would hide the answers from its own bearer.
 			data["for"] = d.Data["for"]

@@ -5,8 +5,11 @@
 // for the adapter. Nothing is stored: a relay that has restarted gets the question again
 // from memory.
 //
-// Thread rule: any goroutine may call [Run]. One goroutine of a call owns the question,
-// so it ends exactly once.
+// [Kept] leaves the question to the relay instead. It makes the same data, and speaks
+// through the Go client's package kept.
+//
+// Thread rule: any goroutine may call [Run], [Kept] or [Withdraw].
+// One goroutine of a call owns the question, so it ends exactly once.
 //
 // The contract is docs/protocols/ask.md.
 package ask

@@ -76,7 +76,7 @@ func NewInquiry(q Query, o Options, now time.Time) (*Inquiry, []Draft) {
 		choices = append(choices, choice{ID: option.ID, Label: option.Label})
 	}
 	decide := func(a answer) (object, []byte, error) {
-		v := q.verdictOf(a)
+		v := q.VerdictOf(a.Option, a.Text)
 		in.verdict = &v
 		return prune(object{"option": v.Option, "text": v.Text}), nil, nil
 	}
@@ -95,12 +95,12 @@ func NewInquiry(q Query, o Options, now time.Time) (*Inquiry, []Draft) {
 	return in, c.result.Events
 }
 
-// verdictOf turns a denial that the Query has not offered into a stop. Readers offer nothing
+// VerdictOf turns a denial that the Query has not offered into a stop. Readers offer nothing
 // else in a conflict (R2506), and the caller expects no option but its own.
-func (q Query) verdictOf(a answer) Verdict {
-	isOffered := slices.ContainsFunc(q.Options, func(o Option) bool { return o.ID == a.Option })
-	isStop := a.Option == OptionDeny && !isOffered && !q.FreeText
-	return Verdict{Option: a.Option, Text: a.Text, Stopped: isStop}
+func (q Query) VerdictOf(option, text string) Verdict {
+	isOffered := slices.ContainsFunc(q.Options, func(o Option) bool { return o.ID == option })
+	isStop := option == OptionDeny && !isOffered && len(q.Options) > 0
+	return Verdict{Option: option, Text: text, Stopped: isStop}
 }
 
 // Published is [Mapper.Published] for the question.
