@@ -87,3 +87,22 @@ func TestHolderIsTheSubjectWhateverItsName(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// Covers R5012.
+func TestAnIssuersTokensWithoutASubjectAreOneAsker(t *testing.T) {
+	asker := func(issuer, sub, id string) string {
+		t.Helper()
+		g, err := grantOf(&signed.Token{Sub: sub, Claims: signed.Claims{Issuer: issuer, Subject: sub, ID: id, May: []string{"publish"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return g.Asker()
+	}
+	if asker("ci", "", "1") != asker("ci", "", "2") || asker("ci", "a", "1") != asker("ci", "a", "2") {
+		t.Error("a renewed token is another asker")
+	}
+	distinct := map[string]bool{asker("ci", "", "1"): true, asker("cd", "", "1"): true, asker("ci", "a", "1"): true, asker("ci", "b", "1"): true}
+	if len(distinct) != 4 {
+		t.Errorf("two issuers or subjects are one asker: %v", distinct)
+	}
+}

@@ -68,12 +68,13 @@ func (a *Auth) Resolve(ref Reference, now time.Time) (*Grant, error) {
 }
 
 // IsRevoked reports whether a reference's token has been removed or revoked. Unlike Resolve, it
-// ignores the token's expiry, the issuer's keys, and changes of its rights.
+// ignores the token's expiry, the issuer's keys, and changes of its rights. A relay without tokens
+// revokes none, so a start with a missing setting destroys nothing.
 func (a *Auth) IsRevoked(ref Reference) bool {
 	set := a.valid.Load()
 	switch {
 	case set == nil:
-		return true
+		return false
 	case ref.Signed != nil:
 		return set.issuers.Revoke(ref.Signed.Token())
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Covers R4791, R4792.
+// Covers R4791, R4792, R5018.
 func TestRevokedBeforeEndsOnlyItsFleetOrSubject(t *testing.T) {
 	const (
 		at      = "revoked_before=2023-11-14T22:13:20Z;" // 1700000000
@@ -27,6 +27,9 @@ func TestRevokedBeforeEndsOnlyItsFleetOrSubject(t *testing.T) {
 			older.Signed.Said = nil // as 1.2.0 has stored it
 		}
 		r.load(before + added)
+		if got := r.IsRevoked(device); got != (want != nil) {
+			t.Errorf("%s: IsRevoked is %t", added, got)
+		}
 		_, request := r.verify(token)
 		_, notified := r.Resolve(device, time.Now())
 		_, olderNotified := r.Resolve(older, time.Now())
@@ -98,5 +101,28 @@ func TestRevokedBeforeErrors(t *testing.T) {
 		f(header+"subject.'ci/*'."+at, "exact subject")
 		f(header+"subject.''."+at, "exact subject")
 		f(header+"subject.'ann@example.com'."+at, "<nil>")
+	}
+}
+
+// Covers R5018.
+func TestAnApproverIsRevokedByRemovalButNotByExpiryOrNewRights(t *testing.T) {
+	r := newReloader(t)
+	r.load(clusterTable + "namespaces=['*'];")
+	g, err := r.verify(tokenIssuedAt(""))
+	r.check(err)
+	approver := r.stored(g)
+	approver.Signed.Until = time.Unix(1, 0)
+	approver.Signed.Said.Expires = time.Unix(1, 0)
+	approver.Signed.Key = []byte("rotated")
+	approver.Signed.May = []string{"operate"}
+	for access, want := range map[string]bool{
+		clusterTable + "namespaces=['*'];":     false,
+		clusterTable + "namespaces=['green'];": true,
+		peopleTable:                            true,
+	} {
+		r.load(access)
+		if got := r.IsRevoked(approver); got != want {
+			t.Errorf("%s: got %t", access, got)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package aepserver
 import (
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/keeper"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -17,6 +18,7 @@ type Parts struct {
 	Hub     *hub.Hub
 	Store   *store.Store
 	Router  *control.Router
+	Keeper  *keeper.Keeper
 	Queries *listing.Queries
 	Watches *listing.Watches
 	Exports *otlpintake.Intake
@@ -29,6 +31,7 @@ func (s *Surface) Parts() Parts {
 		Hub:     s.hub,
 		Store:   s.store,
 		Router:  s.router,
+		Keeper:  s.keeper,
 		Queries: s.queries,
 		Watches: s.watches,
 		Exports: s.exports,

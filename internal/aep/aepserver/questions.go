@@ -144,7 +144,7 @@ func refuseQuestion(x *serve.Exchange, err error) {
 	case isRate:
 		respond(x, 429, retryFields(rate.RetryAfter), text)
 	case errors.Is(err, keeper.ErrForbidden):
-		forbid(x, -1, err.Error())
+		respond(x, 403, textCORSFields, text)
 	case errors.Is(err, keeper.ErrInvalid), errors.Is(err, history.ErrNoRecords):
 		respond(x, 400, textCORSFields, text)
 	case errors.Is(err, keeper.ErrConflict), errors.Is(err, history.ErrBucketFull):

@@ -91,7 +91,9 @@ func (k *Claimant) claimWithin(filter *aep.Filter, session string) bool {
 func (f *Fleet) MayClaim(g *auth.Grant, agent, session string) bool {
 	filter := g.Filter
 	switch {
-	case !g.Can(auth.Publish), aep.IsKeptSession(session):
+	case !g.Can(auth.Publish):
+		return false
+	case aep.IsKeptSession(session):
 		return false
 	case !actsFor(g, f.OwnershipOf(session)):
 		return false

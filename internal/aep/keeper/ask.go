@@ -56,7 +56,7 @@ func (k *Keeper) Ask(ctx context.Context, g *auth.Grant, f *hub.Fleet, client ne
 		return Result{}, err
 	}
 	isAdmitted := false
-	r, wrote, err := k.change(ctx, f, c.asked.ID, func(r *Record, now time.Time) (bool, error) {
+	r, changed, err := k.change(ctx, f, c.asked.ID, func(r *Record, now time.Time) (bool, error) {
 		if r.State != "" {
 			return c.take(g, r, now)
 		}
@@ -75,10 +75,10 @@ func (k *Keeper) Ask(ctx context.Context, g *auth.Grant, f *hub.Fleet, client ne
 	switch {
 	case err != nil:
 		return Result{}, err
-	case wrote && r.State == Open:
+	case changed && r.State == Open:
 		// The question is kept even if this fails, and its events follow later.
 		_ = k.publish(f, r)
-	case wrote:
+	case changed:
 		k.publishSoon(r)
 	}
 	return c.resultOf(r), nil

@@ -17,20 +17,19 @@ var errRestoring = errors.New(store.RestoringReason)
 type decision func(r *Record, now time.Time) (changed bool, _ error)
 
 // change is the only writer of records (KEEPER-1). It returns a record that has been read from
-// the store or written to it, and whether this call wrote. After an error, the change may have
-// happened, and the caller's retry finds out.
-func (k *Keeper) change(ctx context.Context, f *hub.Fleet, id string, decide decision) (_ *Record, wrote bool, _ error) {
+// the store or written to it, and whether that is the caller's change, whose events it must then
+// publish. After an error, the change may have happened, and the caller's retry finds out.
+func (k *Keeper) change(ctx context.Context, f *hub.Fleet, id string, decide decision) (_ *Record, changed bool, _ error) {
 	for ctx.Err() == nil {
 		r, err := k.read(ctx, f, id)
 		if err != nil {
-			return nil, wrote, err
+			return nil, false, err
 		}
 		now := time.Now()
 		hasLapsed := k.lapse(r, now)
 		if !hasLapsed {
-			changed, err := decide(r, now)
-			if !changed {
-				return r, wrote, err
+			if changed, err := decide(r, now); !changed {
+				return r, false, err
 			}
 		}
 		k.addProgress(r)
@@ -39,14 +38,14 @@ func (k *Keeper) change(ctx context.Context, f *hub.Fleet, id string, decide dec
 			continue
 		}
 		if err != nil {
-			return nil, wrote, err
+			return nil, false, err
 		}
-		wrote = true
 		if !hasLapsed {
-			return r, wrote, nil
+			return r, true, nil
 		}
+		k.publishSoon(r)
 	}
-	return nil, wrote, ctx.Err()
+	return nil, false, ctx.Err()
 }
 
 // read returns a record without a State for an unknown key, and for one of an erased fleet.

@@ -74,7 +74,7 @@ func (r *Record) isReachedBy(g *auth.Grant) bool {
 	return r.State != "" && !r.Deleted && r.isWithin(g.Filter)
 }
 
-// Command applies a command that has passed [Keeper.Find], and publishes its acknowledgement.
+// Command applies a command that has passed [Keeper.Find], and has its acknowledgement published.
 func (k *Keeper) Command(ctx context.Context, g *auth.Grant, f *hub.Fleet, command *aep.Event) control.Refusal {
 	approver, err := k.hub.Auth.ReferenceTo(g)
 	if err != nil {
@@ -103,7 +103,9 @@ func (k *Keeper) Command(ctx context.Context, g *auth.Grant, f *hub.Fleet, comma
 		}
 		return true, nil
 	})
-	if err == nil {
+	if err == nil && ack == nil { // the sender's next command need not wait for the events
+		k.publishSoon(r)
+	} else if err == nil {
 		err = k.publish(f, r, ack...)
 	}
 	switch {

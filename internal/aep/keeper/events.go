@@ -79,7 +79,8 @@ func (r *Record) eventBytes() int {
 func (r *Record) eventsOf(s stage) []event {
 	switch {
 	case s == stageAsked:
-		return []event{{Type: "session.started", Time: r.Asked, Capture: "metadata", Data: object{}}, r.requested()}
+		parent := object{"parent": object{"session": r.Session}}
+		return []event{{Type: "session.started", Time: r.Asked, Capture: "metadata", Data: parent}, r.requested()}
 	case s == stageAnswered && r.Answer != nil:
 		return []event{r.Answer.accepted(), r.answered()}
 	case s == stageAnswered:
@@ -111,9 +112,12 @@ func (a *Act) accepted() event {
 }
 
 func (r *Record) answered() event {
-	a := r.Answer
+	a, capture := r.Answer, r.Capture
+	if a.Text != "" && capture == "redacted" { // nobody has redacted that text
+		capture = "full"
+	}
 	return event{
-		Type: "attention.answered", Seq: a.Seq + 1, Time: a.At, Capture: r.Capture, Subject: r.questionID(), Cause: a.Cause, By: a.By,
+		Type: "attention.answered", Seq: a.Seq + 1, Time: a.At, Capture: capture, Subject: r.questionID(), Cause: a.Cause, By: a.By,
 		Data: object{"answer": a.given(), "by": a.By, "via": "control"},
 	}
 }

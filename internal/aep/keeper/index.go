@@ -3,13 +3,13 @@ package keeper
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 )
 
 // maxWaiters bounds a fleet's waiting requests, each of which has a timer but no goroutine.
@@ -22,7 +22,7 @@ type question struct {
 	fleet     *hub.Fleet
 	expires   time.Time
 
-	publishing sync.Mutex // keeps this node's events in order
+	publishing chanlock.Mutex // keeps this node's events in order
 
 	// Guarded by Keeper.mu.
 	revision    uint64 // 0 while the index is loaded again
@@ -35,6 +35,7 @@ type question struct {
 	waiters     map[*waiter]struct{}
 	timer       *time.Timer
 	due         time.Time // of timer; zero after it has fired
+	takeOverAt  time.Time // before this, the events of the latest change are left to its writer
 	isQueued    bool
 	lacksCard   bool
 	shownAgain  time.Time // when its card was last published again
@@ -145,6 +146,9 @@ func (k *Keeper) index(r *Record) {
 	if q == nil {
 		q = k.addLocked(f, r)
 	}
+	if q.state != r.State || q.isDeleted != r.Deleted {
+		q.takeOverAt = time.Now().Add(takeOverAfter)
+	}
 	q.revision = r.revision
 	q.isDeleted = r.Deleted
 	q.approver = nil
@@ -154,6 +158,7 @@ func (k *Keeper) index(r *Record) {
 	k.setStateLocked(q, r.State)
 	k.scheduleLocked(q, nextReview(r))
 	if k.isLoading && (r.owesEvents() || r.Boot != k.store.Boot()) {
+		q.takeOverAt = time.Time{}
 		k.enqueueLocked(q)
 	}
 }

@@ -3,10 +3,10 @@ package keeper
 import (
 	"context"
 	"maps"
-	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
@@ -128,7 +128,7 @@ func (k *Keeper) awaitIndex(ctx context.Context) error {
 
 // ledger has the store's charges of a recent time, plus the keys that this node has admitted since.
 type ledger struct {
-	mu sync.Mutex // held while the store is read
+	mu chanlock.Mutex // held while the store is read
 	// Guarded by mu.
 	byFleet map[string]int64
 	total   int64

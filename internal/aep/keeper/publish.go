@@ -71,10 +71,14 @@ func isBuffered(f *hub.Fleet, session, id string) bool {
 func (k *Keeper) publishSoon(r *Record) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if q := k.live[r.ID]; q != nil && r.owesEvents() {
-		q.unpublished = r
-		k.enqueueLocked(q)
+	q := k.live[r.ID]
+	if q == nil || !r.owesEvents() {
+		return
 	}
+	if q.unpublished == nil || q.unpublished.revision < r.revision {
+		q.unpublished = r
+	}
+	k.enqueueLocked(q)
 }
 
 // addProgress notes in a record what this node has published of it, and reports whether that is news.

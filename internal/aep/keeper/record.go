@@ -80,6 +80,7 @@ type Record struct {
 
 	revision uint64
 	era      int64
+	scrubs   bool // this version has lost the texts
 }
 
 // Act is a command that has changed a record.
@@ -134,7 +135,7 @@ func (r *Record) stored(until time.Time) (history.Stored, error) {
 	}
 	return history.Stored{
 		Fleet: r.Fleet, ID: r.ID, Revision: r.revision, Era: r.era,
-		Live: r.isLive() || r.owesEvents(), Charge: charge, Until: until, Data: data,
+		Live: r.isLive() || r.owesEvents(), Charge: charge, Until: until, Scrub: r.scrubs, Data: data,
 	}, err
 }
 
@@ -184,6 +185,7 @@ func (r *Record) blank(now time.Time) {
 	}
 	r.Deleted = true
 	r.Purge = true
+	r.scrubs = true
 }
 
 func storedTime(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }

@@ -104,6 +104,7 @@ func (k *Keeper) review(q *question) error {
 	k.mu.Lock()
 	lacksCard := q.lacksCard
 	q.lacksCard = false
+	mayTakeOver := !time.Now().Before(q.takeOverAt)
 	switch {
 	case k.live[q.id] != q:
 	case r.State != "":
@@ -115,15 +116,15 @@ func (k *Keeper) review(q *question) error {
 	switch {
 	case r.State == "":
 		return nil
-	case r.owesEvents():
+	case r.owesEvents() && mayTakeOver:
 		return k.publish(q.fleet, r)
-	case lacksCard && r.State == Open:
+	case lacksCard && r.isLive():
 		return k.store.AppendOwn(q.fleet, r.OwnSession(), r.Events())
 	}
 	return nil
 }
 
-// sweep finds the answers whose approvers have been revoked, and the open questions that this node
+// sweep finds the answers whose approvers have been revoked, and the live questions that this node
 // has evicted from its list of sessions. It runs only while the index has a question.
 func (k *Keeper) sweep() {
 	k.mu.Lock()
@@ -136,7 +137,7 @@ func (k *Keeper) sweep() {
 	now := time.Now()
 	shown := 0
 	for _, q := range k.live {
-		mayShow := q.state == Open && shown < maxShownAgain && now.Sub(q.shownAgain) >= showAgainEvery
+		mayShow := isLive(q.state) && shown < maxShownAgain && now.Sub(q.shownAgain) >= showAgainEvery
 		switch {
 		case q.approver != nil && k.hub.Auth.IsRevoked(*q.approver):
 			k.enqueueLocked(q)
@@ -152,7 +153,8 @@ func (k *Keeper) sweep() {
 // hasCard reports whether a reader of this node would find the question and its text.
 func (q *question) hasCard() bool {
 	session := sessionOf(q.id)
-	return q.fleet.Summaries.IsUnended(session) && (!q.isLarge || q.fleet.FirstEvent(session) != nil)
+	needsBuffer := q.isLarge && q.state == Open
+	return q.fleet.Summaries.IsUnended(session) && (!needsBuffer || q.fleet.FirstEvent(session) != nil)
 }
 
 func sleep(ctx context.Context, d time.Duration) {

@@ -3,6 +3,8 @@ package summary
 import (
 	"slices"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 // These limits decide which sessions have a row in the live session list. Every client that watches
@@ -110,7 +112,7 @@ func (s *sweeper) seek(w *rowWalk) bool {
 		switch m := w.at; {
 		case m != nil && m.isRecent(s.now):
 			return true
-		case m != nil && w.skips > 0 && (m.moved || m.waits()): // more recent ones may follow
+		case m != nil && w.skips > 0 && (m.moved || m.waits() || m.isAttached()): // more recent ones may follow
 			w.skips--
 			s.pass(w)
 		default:
@@ -152,6 +154,9 @@ func (t *Table) refreshLocked(m *summary, now int64) {
 	}
 }
 
+// isAttached reports whether a session is claimed and has not ended, as those of live kept questions are.
+func (m *summary) isAttached() bool { return m.claim == claimPresent && !m.hasEnded() }
+
 // isRecent reports whether a summary is recent enough to have a row.
 func (m *summary) isRecent(now int64) bool {
 	switch {
@@ -159,6 +164,8 @@ func (m *summary) isRecent(now int64) bool {
 		return now-m.millis < failedRowFor.Milliseconds()
 	case m.hasEnded():
 		return now-m.millis < endedRowFor.Milliseconds()
+	case m.claim == claimPresent && aep.IsKeptSession(m.name): // its answer may wait for days
+		return true
 	case m.waits():
 		if m.claim == claimPresent || now-m.lastHeard() < silentRowFor.Milliseconds() {
 			return true

@@ -42,6 +42,9 @@ func TestInvalidHistorySettings(t *testing.T) {
 		"SLUICE_HISTORY=0 SLUICE_CLUSTER=a":               "at least 1MiB",
 		"SLUICE_HISTORY=1GiB SLUICE_SURFACES=sync":        "SLUICE_HISTORY: has no effect",
 		"SLUICE_CLUSTER=a SLUICE_SURFACES=sync":           "SLUICE_CLUSTER: has no effect",
+		"SLUICE_QUESTIONS=2GiB":                           "has no effect",
+		"SLUICE_QUESTIONS_AGE=1h":                         "has no effect",
+		"SLUICE_CLUSTER=a SLUICE_QUESTIONS=1":             "SLUICE_QUESTIONS",
 		"SLUICE_HISTORY_AGE=1h":                           "has no effect",
 		"SLUICE_CLUSTER_NAME=blue":                        "has no effect",
 		"SLUICE_CLUSTER=nats://u:hidden,x@a":              "must not contain credentials",
@@ -61,5 +64,13 @@ func TestInvalidHistorySettings(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || leaks(err.Error(), "hidden") {
 			t.Errorf("%s: %v, want %q", settings, err, want)
 		}
+	}
+}
+
+// Covers R5024, R5025.
+func TestTheLimitsOfKeptQuestionsAreRead(t *testing.T) {
+	got := mustRead(t, "SLUICE_HISTORY=1GiB", "SLUICE_QUESTIONS=3MiB", "SLUICE_QUESTIONS_AGE=400d").Questions
+	if got.BudgetBytes != 3<<20 || got.Retention.Hours() != 400*24 {
+		t.Errorf("got %+v", got)
 	}
 }

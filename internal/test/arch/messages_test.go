@@ -42,7 +42,7 @@ func checkMessages(t *testing.T, tree fs.FS, name string, source []byte) {
 // relaySource returns the code that has the relay's messages, without tests.
 func relaySource(t *testing.T, tree fs.FS) (source []byte) {
 	for _, dir := range expand("{cmd/sluice,internal/*/*cmd,internal/client/cmdline,codec/aep,engine/*,internal/admin,internal/admin/monitor,internal/aep,internal/aepws,internal/sync,internal/firehose,internal/surface/*,internal/auth,internal/relay/*," +
-		"internal/aep/hub,internal/aep/derived,internal/aep/store,internal/aep/control,internal/aep/listing,internal/aep/otlpintake,internal/aep/history/cluster,internal/aep/history,internal/aep/history/historystore," +
+		"internal/aep/hub,internal/aep/derived,internal/aep/store,internal/aep/control,internal/aep/keeper,internal/aep/listing,internal/aep/otlpintake,internal/aep/history/cluster,internal/aep/history,internal/aep/history/historystore," +
 		"internal/lib/limit,internal/lib/sqldb,internal/*/*server,internal/relay,internal/firehose/upstream}") {
 		names, _ := fs.Glob(tree, dir+"/*.go") // the pattern is valid
 		for _, name := range names {

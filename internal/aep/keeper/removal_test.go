@@ -1,0 +1,156 @@
+package keeper_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/keeper"
+)
+
+func (n *node) delete(session string) {
+	n.t.Helper()
+	wantEqual(n.t, "deletion", read(n.send("admin", "DELETE /sessions?session="+session, "")).Status, "200")
+}
+
+// secrets counts the records and stored events that have a text of the tests.
+func (n *node) secrets() (count int) {
+	for _, s := range n.stored() {
+		count += min(strings.Count(string(s.Data), "SECRET"), 1)
+	}
+	for _, e := range n.log() {
+		count += min(strings.Count(e.text, "SECRET"), 1)
+	}
+	return count
+}
+
+// askInEachState returns the questions open, answered, taken and denied of the session job.
+func (n *node) askInEachState() []event {
+	all := []event{n.open("open"), n.allowed("answered"), n.allowed("taken"), n.open("denied")}
+	n.want("taken", "allow by ada", repeatable)
+	n.command("ada", answerTo(all[3], object{"option": "deny", "text": "SECRET"}), "accepted")
+	n.pass(5 * time.Second)
+	return all
+}
+
+func (n *node) wantDeleted(questions []event) {
+	n.t.Helper()
+	wantEqual(n.t, "texts", n.secrets(), 0)
+	n.want("open", "withdrawn")
+	n.want("answered", "withdrawn")
+	n.want("taken", "void", repeatable)
+	n.want("taken", "taken")
+	n.want("denied", "deny by ada")
+	n.command("ada", allow(questions[0]), "no-route")
+	wantEqual(n.t, "the waking event", n.events("open")[0].Reason, "withdrawn")
+	wantEqual(n.t, "events of an ended question", len(n.events("taken")), 0)
+	for _, s := range n.stored() {
+		r, err := keeper.Decode(s)
+		n.check(err)
+		if r.Key == "taken" && (r.State != keeper.Taken || r.Answer.By != "ada" || r.Ended.IsZero()) {
+			n.t.Errorf("the record has lost its outcome: %s", s.Data)
+		}
+	}
+}
+
+// Covers R5026.
+func TestADeletionBlanksTheQuestionsOfEitherSession(t *testing.T) {
+	for _, isOlder := range []bool{false, true} {
+		for _, isAsker := range []bool{false, true} {
+			t.Run("", func(t *testing.T) {
+				withNode(t, func(t *testing.T, n *node) {
+					questions := n.askInEachState()
+					elsewhere := object{"session": "job2", "data": permission("Pay?")}
+					n.allowed("elsewhere", elsewhere)
+					n = n.restart(&file{isOlder: isOlder})
+					if isAsker {
+						n.delete("job")
+					} else {
+						for _, q := range questions {
+							n.delete(q.Session)
+						}
+					}
+					if isOlder {
+						n = n.restart(&file{})
+					}
+					n.wantDeleted(questions)
+					n.want("elsewhere", "allow by ada", elsewhere)
+
+					n.allowed("later")
+					n.pass(time.Minute)
+					n = n.restart(&file{})
+					n.want("later", "allow by ada")
+				})
+			})
+		}
+	}
+}
+
+// Covers R5026.
+func TestADeletionOnAnOlderNodeIsAppliedAtOnce(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.stop()
+		n = start(t, n.path, &file{}, 100*time.Millisecond)
+		questions := n.askInEachState()
+		start(t, n.path, &file{isOlder: true}, time.Hour).delete("job")
+		n.pass(time.Second)
+		n.wantDeleted(questions)
+	})
+}
+
+// Covers R5027.
+func TestAnErasureRemovesOnlyItsFleetsRecords(t *testing.T) {
+	for _, isOlder := range []bool{false, true} {
+		t.Run("", func(t *testing.T) {
+			withNode(t, func(t *testing.T, n *node) {
+				n.askInEachState()
+				n.wantAs("red", "open", "open")
+				earlier := n.stored()[0]
+				n = n.restart(&file{isOlder: isOlder})
+				wantEqual(t, "erasure", read(n.send("plain", "DELETE /fleets?fleet=blue", "")).Status, "200")
+				wantEqual(t, "records", len(n.stored()), 1)
+
+				// As a cluster has it after an older node's erasure, or a write that was under way.
+				earlier.Revision = 0
+				_, err := n.file.Log.Records().Swap(t.Context(), earlier)
+				n.check(err)
+				if isOlder {
+					n = n.restart(&file{})
+				}
+				n.pass(time.Second)
+				wantEqual(t, "records after a late write", len(n.stored()), 1)
+				wantEqual(t, "live questions", len(n.Keeper.Live()), 1)
+				n.allowed("answered")
+				n = n.restart(&file{})
+				n.want("answered", "allow by ada")
+			})
+		})
+	}
+}
+
+// Covers R5027.
+func TestAFleetWithOnlyRecordsIsKnown(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.askInEachState()
+		all := n.stored()
+		n.stop()
+		n = start(t, n.path+"-other", &file{}, time.Hour)
+		for _, s := range all {
+			if s.Revision = 0; !s.Live {
+				_, err := n.file.Log.Records().Swap(t.Context(), s)
+				n.check(err)
+			}
+		}
+		for until, want := range map[time.Time]string{time.Now(): "the records of kept questions", time.Now().Add(-time.Hour): ""} {
+			place, err := n.Surface.FindFleet("blue", until)
+			n.check(err)
+			wantEqual(t, "place", place, want)
+		}
+		n = n.restart(&file{})
+		n.delete("job")
+		wantEqual(t, "texts", n.secrets(), 0)
+		wantEqual(t, "an unknown fleet", read(n.send("plain", "DELETE /fleets?fleet=green", "")).Status, "409")
+		wantEqual(t, "erasure", read(n.send("plain", "DELETE /fleets?fleet=blue", "")).Status, "200")
+		wantEqual(t, "records", len(n.stored()), 0)
+	})
+}
