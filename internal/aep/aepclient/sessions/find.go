@@ -17,7 +17,9 @@ func (l List) Named(name string) []Session {
 	if exact := l.where(func(s Session) bool { return s.Name == name }); exact != nil {
 		return exact
 	}
-	matches := List{Sessions: l.where(func(s Session) bool { return strings.HasPrefix(s.Name, name) || s.Project == name })}
+	matches := List{Sessions: l.where(func(s Session) bool {
+		return strings.HasPrefix(s.Name, name) || strings.HasPrefix(s.shortName(), name) || s.Project == name
+	})}
 	if live := matches.where(func(s Session) bool { return !s.Ended() }); live != nil {
 		matches.Sessions = live
 	}
@@ -53,7 +55,7 @@ func (s Session) AnswersTo(name string) bool {
 	if strings.HasPrefix(openCodeStart, name) { // such as "s", of which nothing is generated
 		return false
 	}
-	match := generatedID().FindStringSubmatch(s.Name)
+	match := generatedID().FindStringSubmatch(s.shortName())
 	return match != nil && strings.HasPrefix(match[1], name) && strings.Trim(match[1], "0123456789") != ""
 }
 

@@ -26,7 +26,7 @@ type column struct {
 var columns = [...]column{
 	{"STATE", 7, func(s *Session, _ time.Time) string { return s.ShownState() }},
 	{"FOR", 4, func(s *Session, now time.Time) string { return age(s.Since, now) }},
-	{"SESSION", 16, func(s *Session, _ time.Time) string { return s.Name }},
+	{"SESSION", 16, func(s *Session, _ time.Time) string { return s.shortName() }},
 	{"PROJECT", 11, func(s *Session, _ time.Time) string { return s.Project }},
 	{"FLEET", 10, func(s *Session, _ time.Time) string { return s.Fleet }},
 	{"COST", 10, func(s *Session, _ time.Time) string { return s.bound(money(s.Usage.Cost, s.Usage.Currency)) }},
@@ -173,6 +173,7 @@ func (s *Session) doing() string {
 		add(p.Incomplete, "(incomplete)")
 		p.Before = strings.TrimPrefix(p.Before, "Permission requested: ") // leaves more of the command
 		add(true, cmp.Or(render.Gist(p), open[0].Data.Text("kind"), "a question"))
+		add(true, s.keptNote())
 	} else if s.OpenQuestions > 0 {
 		add(true, "a question")
 	} else {

@@ -3,7 +3,6 @@ package sessions
 import (
 	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -130,7 +129,8 @@ func (s Session) isBetweenRuns() bool {
 	return isIdleAfterRun && !slices.Contains(codingTools, s.Agent) && !aep.OnlyReports(s.Name)
 }
 
-// remarks returns that the last run has failed, and the title, not escaped (R2136).
+// remarks returns that the last run has failed, the title, and who has asked a kept question,
+// not escaped (R2136).
 func (s Session) remarks() string {
 	var words []string
 	if s.LastRun.Outcome == "failed" && (s.State == "idle" || s.Ended()) {
@@ -143,7 +143,7 @@ func (s Session) remarks() string {
 	if s.Title != "" {
 		words = append(words, `"`+s.Title+`"`)
 	}
-	return strings.Join(words, " ")
+	return joinWords(append(words, s.keptNote())...)
 }
 
 func (s Session) isStale(q render.Event) bool { return slices.Contains(s.Stale, q.ID) }
