@@ -43,7 +43,7 @@ ci-test-cluster:
 # One or two scenarios for each part of the board.
 CI_BOARD := signingIn fleetsAreApart textStaysText answersAreBound outcomesOfAnswers questionsStayUnderTheFinger
 CI_BOARD += relayIsKilled runsEndInTheInbox sessionIsSteered aStreamedReplyIsOneEntry aHiddenTabOnlyCounts aBusyFleetIsDrawnSparingly
-CI_BOARD += smallScrollsAddUp aPlainPageIsOnlyAStandIn pagesAreReadOnceNATSIsBack
+CI_BOARD += smallScrollsAddUp aPlainPageIsOnlyAStandIn pagesAreReadOnceNATSIsBack aKeptQuestionStandsForItsSession
 alternatives = ^($(subst $() ,|,$(strip $(1))))$$
 
 ci-test-clients: export SLUICE_CLIENTS = $(CURDIR)/bench/out/clients

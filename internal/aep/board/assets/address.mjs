@@ -1,11 +1,19 @@
 // The page's addresses. They are in the fragment, which no server sees. An
 // address only chooses what is shown: none sends a command.
 
-import { fleetOf } from "./rows.mjs";
+import { askerOf, keptOf } from "./kept.mjs";
+import { rows } from "./rows.mjs";
+import { placeKey } from "./wire.mjs";
 
 /** @import {Place} from "./wire.mjs" */
 
 const parameters = () => new URLSearchParams(location.hash.slice(1));
+
+/** Returns the fleet that a bare name means: the default one, or else another that has it or its kept questions. @param {string} session */
+function fleetOf(session) {
+	if (rows.has(placeKey({ session })) || keptOf({ session }).length > 0) return undefined;
+	return [...rows.values()].find((row) => row.session === session || askerOf(row) === session)?.fleet;
+}
 
 /** Returns the session that the address names, if any. @returns {(Place & {question?: string}) | undefined} */
 export function addressed() {

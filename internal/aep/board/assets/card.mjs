@@ -11,6 +11,7 @@ import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { draftOf, setDraft, unstored } from "./drafts.mjs";
 import { entered, fillIn, readFields, readValues, showFields, withLabels } from "./form.mjs";
 import { visible } from "./format.mjs";
+import { shownUnder } from "./kept.mjs";
 import { showLastWords } from "./lastwords.mjs";
 import { nameOf } from "./names.mjs";
 import { outcomeOf, respond } from "./outcome.mjs";
@@ -99,7 +100,7 @@ function showNames(card, { row, event, heading: { title, task, who } }, isOnItsP
 	setText(link, isRepeat ? asker || "Question" : title);
 	setText(find(".task", card), isRepeat ? "" : task);
 	setText(find(".who", card), isRepeat ? "" : asker);
-	const address = addressOf(row, event.id);
+	const address = addressOf(shownUnder(row), event.id);
 	if (isOnItsPage) link.removeAttribute("href");
 	else if (link.getAttribute("href") !== address) link.setAttribute("href", address);
 }

@@ -33,7 +33,7 @@ export function headingOf(row, event) {
 	/** @type {Partial<Row>} */
 	const names = row.renamed?.includes(event.id) ? {} : row;
 	const [agent, host, project, person] = [event.agent, hostOf(event.source), event.sluiceproject, event.sluiceperson].map((name) => text(name).slice(0, maxNameLength));
-	const name = nameOf({ session: row.session, started: row.started, agent, title: names.title, label: names.label });
+	const name = nameOf({ session: row.session, started: row.started, agent, title: names.title, label: names.label, questions: [event] });
 	const place = project || names.project;
 	return { title: place || name, task: place ? name : "", who: ownerOf({ ...row, person: row.owner || person || names.person, host, agent }) };
 }

@@ -3,10 +3,11 @@
 
 import { newPace, sessionPage } from "./api.mjs";
 import { find, setText } from "./dom.mjs";
+import { underAskers } from "./kept.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { persistently, waitAfter } from "./retry.mjs";
 import { relay, rows } from "./rows.mjs";
-import { paired } from "./pairs.mjs";
+import { listed, paired } from "./pairs.mjs";
 import { placeKey, reportedSuffix } from "./wire.mjs";
 import { dayOf, number } from "./words.mjs";
 
@@ -41,7 +42,7 @@ let reading;
 /** @type {{place: Place, row?: Row} | undefined} the session on show, while it has no row */
 let opened;
 
-/** @param {Row & {last_event?: AgentEvent | null}} listed @returns {Row} */
+/** @param {Row & {last_event?: AgentEvent | null}} element @returns {Row} */
 const asRow = ({ last_event: last, ...row }) => ({ ...row, since: row.since ?? last?.time ?? "", questions: undefined });
 
 /** Asks the relay for one session. No filter can name one with a star (R216). @param {{place: Place, row?: Row}} wanted */
@@ -114,7 +115,7 @@ export function earlierDays(matches, isSearching) {
 	reading = isShown ? reading ?? { found: new Map(), next: "", pace: newPace(), wanted: step, failures: 0, dueAt: 0 } : undefined;
 	if (!reading) return days;
 
-	const found = [...paired(reading.found)].filter(([key, row]) => !rows.has(key) && matches(row)).map(([, row]) => row);
+	const found = [...underAskers(paired(reading.found))].filter(([key, row]) => !rows.has(key) && !listed().has(key) && matches(row)).map(([, row]) => row);
 	const mayRead = relay.live && !reading.isLoading && performance.now() >= reading.dueAt && reading.next !== undefined && reading.found.size < maxSessions;
 	if (mayRead && found.length <= reading.wanted) void readOn(reading);
 	setText(find("#past-note"), noteOf(reading, found.length));

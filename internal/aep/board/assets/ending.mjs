@@ -4,13 +4,14 @@ import { answerer, verified } from "./actor.mjs";
 import { readFields } from "./form.mjs";
 import { readCodeSpans } from "./markdown.mjs";
 import { readChoices, widerAllows } from "./prompt.mjs";
-import { record, text } from "./wire.mjs";
+import { isKept, record, text } from "./wire.mjs";
 import { excerpt } from "./words.mjs";
 
 /** @import {Ending} from "./questions.mjs" */
 /** @import {AgentEvent} from "./wire.mjs" */
 
 const verbs = new Map([["allow", "Allowed"], ["deny", "Denied"], ["decline", "Declined"]]);
+const keptEnds = new Map([["withdrawn", "Withdrawn"], ["void", "Voided"], ["expired", "Expired"]]);
 
 /** Returns the name of the chosen option, if there is one. A wider allow keeps its whole label. @param {AgentEvent} asked @param {AgentEvent | undefined} answer */
 export function chosen(asked, answer) {
@@ -44,8 +45,24 @@ function describeAnswer(asked, ending) {
 	return `${verb ?? (reach ? `Allowed ${reach}` : "Answered")}${who && ` ${who}`}${what && `: ${what}`}`;
 }
 
+/** Says how far a kept question has come. An answer has no effect until a worker takes it (R5083). @param {AgentEvent} asked @param {Ending} ending */
+function describeKept(asked, ending) {
+	const { "attention.answered": answered, "attention.resolved": resolved } = ending;
+	const answer = describeAnswer(asked, ending);
+	const reason = text(resolved?.sluicereason);
+	if (reason) {
+		const end = [keptEnds.get(reason) ?? "Ended", verified(resolved)].filter(Boolean).join(" ");
+		return answered ? `${end} before a worker took the answer (${answer})` : `${end} without an answer`;
+	}
+	const given = answered?.data?.answer;
+	if (record(given).option === "deny") return answer; // it is final at once
+	if (!resolved) return `${answer}. No worker has taken the answer yet`;
+	return given ? `${answer}. A worker has taken the answer` : answer; // a hidden answer may be a Deny
+}
+
 /** Describes an ending without regard to this page's answer. It is empty if there is none. @param {AgentEvent} asked @param {Ending} ending */
 export function describeEnding(asked, ending) {
+	if (isKept(asked.session) && (ending["attention.answered"] || ending["attention.resolved"])) return describeKept(asked, ending);
 	const resolution = ending["attention.resolved"]?.data?.resolution;
 	if (ending["attention.answered"] || resolution === "answered") return describeAnswer(asked, ending);
 	if (ending["attention.timeout"]) return "Timed out without an answer";

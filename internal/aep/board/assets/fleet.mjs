@@ -4,6 +4,7 @@
 import { addressOf } from "./address.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { earlierDays } from "./earlier.mjs";
+import { keptOf, untakenNote } from "./kept.mjs";
 import { failureOf, knownPauseTime } from "./lastrun.mjs";
 import { nameOf } from "./names.mjs";
 import { paintNow, repaint } from "./paint.mjs";
@@ -197,8 +198,8 @@ function showRow(item, row, namesProject) {
 
 /** Shows warnings and the person whole, and as much of the rest as fits. @param {HTMLElement} element @param {Row} row @param {boolean} namesProject */
 function showWho(element, row, namesProject) {
-	const isOffline = !row.heard && row.state === "waiting";
-	const whole = joined(isOffline && "offline", row.incomplete && "may lack events", row.person);
+	const isOffline = !row.heard && row.state === "waiting" && !keptOf(row).some(({ open_questions: open }) => open);
+	const whole = joined(isOffline && "offline", untakenNote(row), row.incomplete && "may lack events", row.person);
 	const project = namesProject && joined(row.project, fleetName(row.fleet));
 	const rest = joined(project, row.parent && "subagent", row.label !== nameOf(row) && row.label, row.host, row.agent);
 	setText(find(".whole", element), whole);

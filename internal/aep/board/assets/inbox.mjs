@@ -5,6 +5,7 @@
 
 import { showCard } from "./card.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
+import { keptOf, shownUnder } from "./kept.mjs";
 import { outcomeOf } from "./outcome.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { awaitedHere, awaitsOthers, deadlineOf, questions, unlisted } from "./questions.mjs";
@@ -109,7 +110,7 @@ export function showInbox(only) {
 	sweep(!!only); // on a session's page, a closed card covers the conversation
 	const next = makeWay();
 	const key = only && placeKey(only);
-	const all = [...questions.values()].filter(({ row }) => !key || placeKey(row) === key);
+	const all = [...questions.values()].filter(({ row }) => !key || placeKey(row) === key || placeKey(shownUnder(row)) === key);
 	all.sort((a, b) => rank(a) - rank(b) || Number(hasMadeWay(a)) - Number(hasMadeWay(b)) || deadlineOf(a) - deadlineOf(b) || 0);
 	const linked = all.find(({ event }) => event.id === only?.question);
 	const ordered = linked && !hasMadeWay(linked) ? [linked, ...all.filter((question) => question !== linked)] : all;
@@ -125,7 +126,7 @@ export function showInbox(only) {
 	});
 	if (next) bringIntoView(next);
 
-	const sessions = key ? [rows.get(key)] : askingRows();
+	const sessions = only ? [rows.get(placeKey(only)), ...keptOf(only)] : askingRows();
 	const open = sessions.reduce((sum, row) => sum + (row?.open_questions ?? 0), 0);
 	const behind = open - all.filter(({ closedAt }) => !closedAt).length;
 	const live = sessions.reduce((sum, row) => sum + awaited(row), 0);

@@ -1,6 +1,7 @@
 // Names sessions for people. An ID that a machine made up is never a name (R2166).
 
 import { format } from "./format.mjs";
+import { askerOf } from "./kept.mjs";
 import { codingTools, rows } from "./rows.mjs";
 import { placeKey } from "./wire.mjs";
 
@@ -12,8 +13,10 @@ const generated = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{16}|\b[0-7][\d
 /** Returns a name unless a machine made it up. @param {string} [name] */
 export const meaningful = (name = "") => (generated.test(name) ? "" : name);
 
-/** @param {Pick<Row, "session" | "agent" | "title" | "label" | "started">} row */
-export function nameOf({ session, agent, title, label, started = "" }) {
+/** A kept question bears the name of the session that asked it. @param {Pick<Row, "session" | "agent" | "title" | "label" | "started" | "parent" | "questions">} row */
+export function nameOf(row) {
+	const { agent, title, label, started = "" } = row;
+	const session = askerOf(row) || row.session;
 	const tool = codingTools.get(agent);
 	// A coding tool's label is its branch, which many sessions share.
 	const given = title || (!tool && (label || meaningful(session)));

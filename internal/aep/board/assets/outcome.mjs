@@ -7,6 +7,7 @@ import { chosen, describeEnding } from "./ending.mjs";
 import { takesCommand } from "./prompt.mjs";
 import { endingOf, isAddressedToOthers } from "./questions.mjs";
 import { codingTools, isForOthers, relay } from "./rows.mjs";
+import { isKept } from "./wire.mjs";
 
 /** @import {Ending, Question} from "./questions.mjs" */
 /** @typedef {{tone: "good" | "warn" | "pending" | "plain", text: string}} Outcome */
@@ -40,6 +41,8 @@ function closed(question) {
 	const isAnswered = ending["attention.answered"] || resolved?.data?.resolution === "answered";
 	const words = `${describeEnding(question.event, ending) || "No longer open"}.`;
 	const mine = winner(question, ending);
+	// Its words say whether the answer was taken, or was lost after all.
+	if (mine && isKept(question.event.session) && ending["attention.answered"]) return { tone: resolved?.sluicereason ? "warn" : "good", text: words };
 	const isEffective = resolved && (resolved.data?.resolution ?? "answered") === "answered";
 	if (mine && isEffective) {
 		const option = chosen(question.event, mine.event);

@@ -2,6 +2,7 @@
 // shows its two sessions as one, and counts their usage once (R1246), unless the
 // OpenTelemetry session has another owner.
 
+import { underAskers } from "./kept.mjs";
 import { perChange, rows } from "./rows.mjs";
 import { onlyReports, placeKey, reportedSuffix } from "./wire.mjs";
 
@@ -34,7 +35,7 @@ function usageOf({ usage: own = {} }, parts, { usage: reported = {} }) {
 }
 
 /** Returns the current rows to show, by placeKey. */
-export const listed = perChange(() => paired(rows));
+export const listed = perChange(() => underAskers(paired(rows)));
 
 /** Returns the rows with each pair as one. @param {Map<string, Row>} all by placeKey @returns {Map<string, Row>} */
 export function paired(all) {

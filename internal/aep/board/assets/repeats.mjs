@@ -6,21 +6,21 @@ import { children, find } from "./dom.mjs";
 import { questions } from "./questions.mjs";
 import { eventKey, keyOf, placeKey } from "./wire.mjs";
 
-/** @import {Folding} from "./entries.mjs" */
+/** @import {Entry, Folding} from "./entries.mjs" */
 /** @import {Place} from "./wire.mjs" */
 
 /** @type {HTMLElement[]} */
 let marked = [];
 
-/** Marks the entries whose text a card shows. The style sheet hides that text. @param {Folding} folding @param {Place} place */
-export function markRepeats({ started, calls }, place) {
+/** Marks the entries whose text a card shows. The style sheet hides that text. @param {Folding} folding @param {Entry[]} kept @param {Place} place */
+export function markRepeats({ started, calls }, kept, place) {
 	/** @type {HTMLElement[]} */
 	const repeats = [];
 	for (const question of questions.values()) {
 		const { row, event, closedAt } = question;
 		// The texts of a conflict stay in the conversation, where they can be compared.
-		if (closedAt || inConflict(question) || placeKey(row) !== placeKey(place)) continue;
-		const asked = started.get(keyOf("question", event.id));
+		if (closedAt || inConflict(question)) continue;
+		const asked = placeKey(row) === placeKey(place) ? started.get(keyOf("question", event.id)) : kept.find((entry) => entry.event.session === row.session);
 		if (asked?.tone !== "open" || asked.event.data?.prompt !== event.data?.prompt) continue;
 		const call = calls.get(event.id);
 		const item = itemOf(call ?? asked);

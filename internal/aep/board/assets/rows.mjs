@@ -95,11 +95,6 @@ export const askingRows = perChange(() => [...rows.values()].filter((row) => row
 /** Reports whether another fleet has a session of this name. Events do not name their fleet. @param {Place} place */
 export const hasNamesake = ({ session, fleet }) => [...rows.values()].some((row) => row.session === session && row.fleet !== fleet);
 
-/** Returns the fleet that a bare name means: the default one, or else another that has it. @param {string} session */
-export function fleetOf(session) {
-	return rows.has(placeKey({ session })) ? undefined : [...rows.values()].find((row) => row.session === session)?.fleet;
-}
-
 /** Returns how many of a row's open questions are not stale. @param {Row | undefined} row */
 export const awaited = (row) => (row?.open_questions ?? 0) - (row?.stale_questions ?? 0);
 

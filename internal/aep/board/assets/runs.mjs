@@ -8,6 +8,7 @@ import { newCommand, sendCommand } from "./commands.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { visible } from "./format.mjs";
 import { showInstruction, takeInstruction } from "./instructions.mjs";
+import { isLive, keptOf } from "./kept.mjs";
 import { accountOf, hasFailed, isEndedAsk, lastRun, pauseKey, pauseOf, runKey, stopOf } from "./lastrun.mjs";
 import { nameOf } from "./names.mjs";
 import { paintNow } from "./paint.mjs";
@@ -44,9 +45,10 @@ export let hasRuns = false;
 /** @param {HTMLElement} card */
 const boxOf = (card) => /** @type {HTMLTextAreaElement} */ (find("textarea", card));
 
-/** A subagent reports to its parent, and OpenTelemetry has no replies. @param {Row} row */
+/** A subagent reports to its parent, and OpenTelemetry has no replies. A job that waits for a kept question has not finished. @param {Row} row */
 function needsPerson(row) {
-	const isNews = hasFailed(row) || (lastRun(row)?.outcome === "finished" && !onlyReports(row.session));
+	const hasFinished = lastRun(row)?.outcome === "finished" && !keptOf(row).some(isLive);
+	const isNews = hasFailed(row) || (hasFinished && !onlyReports(row.session));
 	return isNews && !row.parent && !isCleared(row);
 }
 

@@ -8,6 +8,8 @@ import { showState } from "./fleet.mjs";
 import { keepingPlace } from "./following.mjs";
 import { askForEarlier, beginsLate, inOrder, isShort, loadEarlier, retry } from "./history.mjs";
 import { failureText, showHoles, unreadAfter } from "./holes.mjs";
+import { askerOf, keptOf, untakenNote, withQuestions } from "./kept.mjs";
+import { interleaved, keptEntries, keptNote } from "./keptentries.mjs";
 import { accountOf, failureOf, hasFailed, pauseOf } from "./lastrun.mjs";
 import { nameAt, nameOf } from "./names.mjs";
 import { paintNow } from "./paint.mjs";
@@ -34,17 +36,20 @@ let drawnCount = 0;
 let folding = newFolding(false);
 /** @type {Entry[]} */
 let entries = [];
+/** @type {Entry[]} the kept questions that are drawn among them */
+let kept = [];
 
 /** @param {History} past */
 export function showSession(past) {
-	const row = listed().get(placeKey(past.place)) ?? rows.get(placeKey(past.place));
+	const own = rows.get(placeKey(past.place));
 	const remembered = earlierRow(past.place);
+	const row = own ? listed().get(placeKey(own)) ?? own : withQuestions(remembered, keptOf(past.place));
 	keepingPlace(() => {
 		showConversation(past);
-		markRepeats(folding, past.place);
-		showHeading(past, row ?? remembered);
+		markRepeats(folding, kept, past.place);
+		showHeading(past, row);
 	});
-	showSteering(past.place, row, entries);
+	showSteering(past.place, own, entries);
 }
 
 /** @param {History} past @param {Row | undefined} row */
@@ -61,19 +66,23 @@ function showHeading(past, row) {
 /** Draws the events. Those that have come at the end cost the same on a page of any length (R3704). @param {History} past */
 function showEvents(past) {
 	const events = inOrder(past);
-	if (events === drawn && events.length === drawnCount) return;
+	const keptBefore = kept;
+	kept = keptEntries(past.place);
+	if (events === drawn && events.length === drawnCount && kept === keptBefore) return;
+	const drawAll = () => showEntries(find("#entries"), interleaved(entries, kept), past.place);
 	if (onlyReports(past.place.session)) {
 		entries = foldReported(events, debugSwitch.checked);
-		showEntries(find("#entries"), entries, past.place);
+		drawAll();
 	} else if (events === drawn) {
 		const before = entries.length;
 		const changed = foldOn(folding, events.slice(drawnCount));
-		showChanges(find("#entries"), entries, entries.length - before, changed, past.place);
+		if (kept.length + keptBefore.length > 0) drawAll();
+		else showChanges(find("#entries"), entries, entries.length - before, changed, past.place);
 	} else {
 		folding = newFolding(debugSwitch.checked);
 		foldOn(folding, events);
 		entries = folding.entries;
-		showEntries(find("#entries"), entries, past.place);
+		drawAll();
 	}
 	drawn = events;
 	drawnCount = events.length;
@@ -86,7 +95,7 @@ function showConversation(past) {
 	find("#debug").hidden = past.debugEvents === 0;
 	setText(find("#debug span"), `Show ${past.hasDroppedDebug ? "the latest " : ""}${count(past.debugEvents, "debug event")}`);
 	const failure = unreadAfter(past) ? undefined : past.failure;
-	setText(find("#timeline-note"), failure ? failureText(failure) : noteOf(past));
+	setText(find("#timeline-note"), failure ? failureText(failure) : `${noteOf(past)} ${keptNote()}`.trim());
 
 	const earlier = find("#earlier");
 	const isOffered = failure !== undefined || (past.next !== undefined && !past.full);
@@ -106,7 +115,7 @@ function nameFrom(place, events) {
 
 /** Says what became of a question that is not in the inbox. @param {History} past @param {string} id */
 export function linkedQuestionNote(past, id) {
-	const asked = entries.flatMap((entry) => entry.asked ?? entry).findLast(({ kind, event }) => kind === "asked" && event.id === id);
+	const asked = [...entries, ...kept].flatMap((entry) => entry.asked ?? entry).findLast(({ kind, event }) => kind === "asked" && event.id === id);
 	if (!asked && isShort(past) && !past.failure) loadEarlier();
 	if ((past.loading || past.unread) && !asked) return "";
 	if (asked?.tone === "open") return "The linked question is further up, in the conversation.";
@@ -121,19 +130,21 @@ function noteOf(past) {
 	if (entries.length === 0 && past.debugEvents > 0) return "The events that have been read are debug events.";
 	if (beginsLate(past)) return "Earlier events may be missing.";
 	if (events.size) return incomplete ? "The relay no longer holds the earlier events." : "";
-	return unread ? "Loading…" : "The relay holds no events of this session.";
+	if (unread) return "Loading…";
+	return kept.length > 0 ? "" : "The relay holds no events of this session.";
 }
 
 /** @param {Place} place @param {Row | undefined} row */
 function showFacts(place, row) {
 	const { cost, tokens } = spending(row ? [row] : []);
+	const asker = row && askerOf(row);
 	/** @type {Record<string, string | undefined>} */
-	const links = { Parent: row?.parent, Telemetry: row?.otelSession };
+	const links = { Parent: asker ? undefined : row?.parent, "Asked in": asker, Telemetry: row?.otelSession };
 	const named = (/** @type {string | undefined} */ session) => session && nameAt({ session, fleet: place.fleet });
 	const facts = Object.entries({
 		Project: row?.project, Fleet: relay.readsAllFleets && place.fleet, Owner: row?.owner, Person: !row?.owner && row?.person, Host: row?.host, Agent: row?.agent, Tool: row?.tool,
-		Cost: cost, Tokens: tokens, Label: row && row.label !== nameOf(row) && row.label, Parent: named(links.Parent), Telemetry: named(links.Telemetry),
-		History: row?.incomplete && "may lack events",
+		Cost: cost, Tokens: tokens, Label: row && row.label !== nameOf(row) && row.label, Parent: named(links.Parent), "Asked in": named(asker), Telemetry: named(links.Telemetry),
+		History: row?.incomplete && "may lack events", "Kept question": untakenNote(place),
 		Contact: row && row.state !== "ended" && (row.heard ? !row.connected && "takes no commands" : "not heard from"),
 	}).filter(([, value]) => value);
 	renderList(find("#facts"), "fact", facts, byIndex, (element, [name, value]) => {

@@ -5,10 +5,12 @@ import { newCommand, problemOf, sendCommand } from "./commands.mjs";
 import { find, setText } from "./dom.mjs";
 import { runToStop } from "./entries.mjs";
 import { dropNote, isDrop, lookUpOutcomes, showInstruction, takeInstruction } from "./instructions.mjs";
+import { keptOf } from "./kept.mjs";
 import { repaint } from "./paint.mjs";
 import { guardPresses } from "./pressguard.mjs";
 import { codingTools, isForOthers, relay } from "./rows.mjs";
-import { placeKey, remember } from "./wire.mjs";
+import { isKept, placeKey, remember } from "./wire.mjs";
+import { count } from "./words.mjs";
 
 /** @import {Command} from "./commands.mjs" */
 /** @import {Entry} from "./entries.mjs" */
@@ -18,6 +20,7 @@ const effects = new Map([["control.cancel", "Stopped."], ["control.pause", "Paus
 const openToAll = ["control.cancel", "control.pause"]; // whoever owns the session
 const maxAttempts = 8;
 const maxSessions = 64;
+const maxWithdrawals = 100; // at one press
 const message = /** @type {HTMLTextAreaElement} */ (find("#say-text"));
 const stopGuard = guardPresses(find("#stop"));
 const pauseGuard = guardPresses(find("#pause"));
@@ -25,6 +28,8 @@ const pauseGuard = guardPresses(find("#pause"));
 let shown = ""; // the session that the controls belong to
 /** @type {Map<string, Command[]>} each session's latest command, and those of its type just before it */
 const attemptsBySession = new Map();
+/** @type {Command[]} what the latest Stop has sent to the kept questions of the session on show */
+let withdrawals = [];
 
 /** Reports whether a session is still as a command has left it. @param {AgentEvent} command @param {AgentEvent} outcome @param {Row | undefined} row */
 function isInEffect({ type, run }, outcome, row) {
@@ -46,6 +51,30 @@ function progressOf(tried, row) {
 	if (outcome?.data?.dialog === true) return "Stopped. Its terminal still shows a dialog; a Yes there runs that one call.";
 	if (outcome) return effects.get(event.type) ?? "Delivered.";
 	return problemOf(tried) || (state === "sending" ? "Sending…" : "Accepted. Waiting for the agent to act…");
+}
+
+/** Says what has become of the withdrawals. The relay accepts one only once it has taken effect. */
+function showWithdrawals() {
+	const problem = withdrawals.map((command) => problemOf([command])).find(Boolean);
+	const isDone = withdrawals.every(({ state }) => state === "accepted");
+	const progress = isDone ? `Withdrew ${count(withdrawals.length, "kept question")}.` : "Withdrawing…";
+	const result = problem ? `Withdrawing a kept question: ${problem}` : progress;
+	setText(find("#withdrawal-result"), withdrawals.length > 0 ? result : "");
+	find("#withdrawal-result").classList.toggle("error", problem !== undefined);
+}
+
+/** Stops the sessions of kept questions, which no command to the asking session reaches (R5082). @param {Row[]} kept */
+function withdraw(kept) {
+	withdrawals = kept.slice(0, maxWithdrawals).map(({ session }) => newCommand("control.cancel", { session, data: { scope: "session" } }));
+	withdrawals.forEach(sendCommand);
+}
+
+/** Asks whether to go on with a Stop that ends no run. @param {boolean} endsSession @param {number} keptCount */
+function wordEnding(endsSession, keptCount) {
+	const questions = count(keptCount, "kept question");
+	const also = keptCount > 0 ? `, and withdraw its ${questions}` : "";
+	setText(find("#ending p"), endsSession ? `No run is open. End the whole session${also}?` : `Withdraw ${questions}? No worker will get an answer.`);
+	setText(find("#end"), endsSession ? "End session" : "Withdraw");
 }
 
 /**
@@ -79,6 +108,7 @@ export function showSteering(place, row, entries) {
 		const left = attemptsBySession.get(shown)?.at(-1);
 		if (left?.state === "accepted") attemptsBySession.delete(shown);
 		shown = key;
+		withdrawals = [];
 		void lookUpOutcomes(place);
 		offer("#ending", false);
 	}
@@ -91,12 +121,17 @@ export function showSteering(place, row, entries) {
 	const run = row?.run ?? runToStop(entries, codingTools.has(row?.agent ?? ""));
 	// The adapter cannot end a coding tool's session (R2168).
 	const mayEnd = !!row && row.state !== "idle" && !codingTools.has(row.agent);
-	const mayStop = accepted.includes("control.cancel") && (!!run || mayEnd);
+	const isQuestion = isKept(place.session);
+	const stopsAgent = !isQuestion && accepted.includes("control.cancel") && (!!run || mayEnd);
+	const stopsRun = stopsAgent && !!run;
+	const kept = (isQuestion && row ? [row] : keptOf(place)).filter((one) => declaredBy(one).includes("control.cancel"));
+	const mayStop = stopsAgent || kept.length > 0;
 	stopGuard.aim(key, run);
 	pauseGuard.aim(key, row && toggle);
 	showInstruction(message, place);
 	const hasBox = say !== undefined || message.value !== ""; // what cannot be sent can still be copied
-	if (!mayStop || run) offer("#ending", false);
+	if (!mayStop || stopsRun) offer("#ending", false);
+	wordEnding(stopsAgent, kept.length);
 	offer("#pause", accepted.includes(toggle));
 	offer("#stop", mayStop);
 	offer("#say", hasBox);
@@ -104,7 +139,7 @@ export function showSteering(place, row, entries) {
 	for (const button of find("#steer").querySelectorAll("button")) button.disabled = !relay.live || (!say && find("#say").contains(button));
 	setText(find("#pause"), row?.paused ? "Resume" : "Pause");
 	showResult(find("#steer-result"), place, attempts, row);
-	if (!row) return;
+	showWithdrawals();
 
 	/** @param {Command} next */
 	const attempt = (next) => {
@@ -114,20 +149,26 @@ export function showSteering(place, row, entries) {
 		offer("#ending", false);
 	};
 	/** @param {string} type @param {object} [fields] */
-	const command = (type, fields) => attempt(newCommand(type, { session: row.session, ...fields }));
+	const command = (type, fields) => attempt(newCommand(type, { session: place.session, ...fields }));
 	find("#pause").onclick = (click) => {
 		if (!pauseGuard.isLate(click)) command(toggle);
 	};
-	find("#end").onclick = () => command("control.cancel", { data: { scope: "session" } });
+	/** @param {object} fields of the command to the agent */
+	const stop = (fields) => {
+		withdraw(kept);
+		if (stopsAgent) command("control.cancel", fields);
+		offer("#ending", false);
+	};
+	find("#end").onclick = () => stop({ data: { scope: "session" } });
 	find("#stop").onclick = (click) => {
 		if (stopGuard.isLate(click)) return;
-		if (run) return command("control.cancel", { run, data: { scope: "run" } });
+		if (stopsRun) return stop({ run, data: { scope: "run" } });
 		offer("#ending", true);
 		find("#end-cancel").focus();
 	};
 	find("#say").onsubmit = (event) => {
 		event.preventDefault();
-		if (say && message.value.trim()) attempt(takeInstruction(message, row, say));
+		if (row && say && message.value.trim()) attempt(takeInstruction(message, row, say));
 	};
 }
 

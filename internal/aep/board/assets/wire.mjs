@@ -17,7 +17,8 @@
  * @property {unknown} [sluiceproject]
  * @property {unknown} [sluiceperson]
  * @property {unknown} [sluiceby] the grant that sent the command behind it
- * @property {unknown} [sluicereason] the cause of a rejection, at every capture level
+ * @property {unknown} [sluicereason] the cause of a rejection, or of a kept question's end, at every capture level
+ * @property {unknown} [sluiceasker] the session that has asked a kept question
  * @property {number} [epoch]
  * @property {number} [seq]
  * @property {Record<string, unknown>} [data]
@@ -101,6 +102,9 @@ export const reportedSuffix = ".otel";
 
 /** Reports whether a session comes from OpenTelemetry (R1240). @param {string} session */
 export const onlyReports = (session) => session.endsWith(reportedSuffix) && session !== reportedSuffix;
+
+/** Reports whether a session is a kept question's. Only the relay may publish under such a name. @param {string} [session] */
+export const isKept = (session = "") => /^sluice-question-[\da-f]{48}$/.test(session);
 
 /** Reports whether an event is a command (R140). @param {AgentEvent} event */
 export const isCommand = ({ type }) => /^(control\.(attention\.respond|cancel|pause|resume)$|x\.[^.]+\.control\.)/.test(type);

@@ -219,6 +219,9 @@ func TestBoard(t *testing.T) {
 	run("stopSparesTheNextRun", access)            // R4366
 	run("aRestartEndsTheOldWork", access)          // R4960
 
+	run("aKeptQuestionStandsForItsSession", access, plain, "SLUICE_HISTORY=64MiB") // R5080, R5081, R5083
+	run("stopWithdrawsKeptQuestions", access, "SLUICE_HISTORY=64MiB")              // R5082, R5083
+
 	run("typedTextStays", access)
 	run("undeliveredInstructionsReturn", access) // R2160
 	run("queuedInstructionsReturn", access)      // R2160
