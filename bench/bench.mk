@@ -86,7 +86,7 @@ SMALL_BENCHES := $(addprefix bench-,neighbours serial board chat otlp cursors lo
 .PHONY: bench-all
 bench-all: ## run every benchmark but bench-guest (more than an hour)
 	$(MAKE) -j1 -k bench-table bench-latency bench-distance bench-age bench-users bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
-		bench-grants bench-aepws bench-ahead bench-firehose bench-sync
+		bench-approvals bench-grants bench-aepws bench-ahead bench-firehose bench-sync
 
 .PHONY: bench-suite
 bench-suite: build rivals ## measure the AEP scenarios beside floors and rivals (13 minutes)
@@ -122,6 +122,13 @@ bench-restart: ## measure starting on histories of 1 and 10 GiB, the last part o
 .PHONY: bench-ahead
 bench-ahead: build
 	bin/sluicebench ahead $(COMMON)
+
+# APPROVALS_FLAGS='-bench Wake/file' chooses benchmarks, and -kept.records the size of the last.
+APPROVALS_FLAGS ?=
+
+.PHONY: bench-approvals
+bench-approvals: $(NATS) ## measure kept questions with a file, with NATS and through each client (3 minutes, 2 GB)
+	$(WITH_NATS) $(WITH_RUNTIMES) $(GO) test -run '^$$' -bench . -benchtime 2s -timeout 30m ./internal/aep/e2e/keptfaults $(APPROVALS_FLAGS)
 
 .PHONY: bench-grants
 bench-grants:

@@ -122,15 +122,24 @@ func (c *Cluster) WaitReady() {
 
 // Leader waits until a running server leads a stream that is no key-value bucket, and
 // returns that server.
-func (c *Cluster) Leader() *Server { return c.leader(false) }
+func (c *Cluster) Leader() *Server {
+	return c.leader(func(stream string) bool { return !isBucket(stream) })
+}
 
 // BucketLeader is like Leader for a key-value bucket.
-func (c *Cluster) BucketLeader() *Server { return c.leader(true) }
+func (c *Cluster) BucketLeader() *Server { return c.leader(isBucket) }
 
-func (c *Cluster) leader(ofBucket bool) (leader *Server) {
+// LeaderOf is like Leader for the stream of that name.
+func (c *Cluster) LeaderOf(name string) *Server {
+	return c.leader(func(stream string) bool { return stream == name })
+}
+
+func isBucket(stream string) bool { return strings.HasPrefix(stream, "KV_") }
+
+func (c *Cluster) leader(matches func(stream string) bool) (leader *Server) {
 	c.Servers[0].await("a stream leader", func() bool {
 		for _, s := range c.Servers {
-			if s.cmd != nil && (len(c.Servers) == 1 || s.leads(ofBucket)) {
+			if s.cmd != nil && (len(c.Servers) == 1 || s.leads(matches)) {
 				leader = s
 			}
 		}
@@ -139,7 +148,7 @@ func (c *Cluster) leader(ofBucket bool) (leader *Server) {
 	return leader
 }
 
-func (s *Server) leads(bucket bool) bool {
+func (s *Server) leads(matches func(stream string) bool) bool {
 	var report struct {
 		Accounts []struct {
 			Streams []struct {
@@ -151,7 +160,7 @@ func (s *Server) leads(bucket bool) bool {
 	s.get("/jsz?streams=true", &report)
 	for _, account := range report.Accounts {
 		for _, stream := range account.Streams {
-			if stream.Cluster.Leader == s.Name && strings.HasPrefix(stream.Name, "KV_") == bucket {
+			if stream.Cluster.Leader == s.Name && matches(stream.Name) {
 				return true
 			}
 		}
