@@ -202,9 +202,10 @@ func (d *dispatch) conclude(why control.Refusal) {
 
 // log writes the command's line of the audit trail (R652).
 func (d *dispatch) log(fleet string, why control.Refusal, skipped int64) {
+	subject, _ := d.ev.Subject() // of an answer, the ID of its question
 	d.k.s.cfg.Log.Info("command", "grant", d.grant.Name, "fleet", fleet,
 		"type", termsafe.ForLog(d.Type), "id", termsafe.ForLog(d.ev.ID()), "session", termsafe.ForLog(d.Session),
-		"outcome", cmp.Or(why.Code, "routed"), "client", d.client.String(), "lines_left_out", skipped)
+		"outcome", cmp.Or(why.Code, "routed"), "client", d.client.String(), "subject", termsafe.ForLog(subject), "lines_left_out", skipped)
 }
 
 // askNodes runs ask, which queries the cluster's other nodes, on a new goroutine. It then runs

@@ -94,6 +94,18 @@ func TestTrailNamesTheGrant(t *testing.T) {
 }
 
 // Covers R652.
+func TestTrailNamesTheQuestionOfAnAnswer(t *testing.T) {
+	r := aeptest.NewRightsRig(t)
+	var log bytes.Buffer
+	r.Config.Log = slog.New(slog.NewTextHandler(&log, nil))
+	ann := r.JoinAs("ann", aeptest.StartOf("ann", "a"))
+	pause := aeptest.PauseOf("me", "a")
+	ann.Say(strings.ReplaceAll(strings.Replace(pause, "{", `{"subject":"q-7",`, 1), "control.pause", "control.attention.respond"))
+	ann.Say(pause)
+	aeptest.WantInOrder(t, log.String(), "type=control.attention.respond", "subject=q-7 ", "type=control.pause", `subject="" `)
+}
+
+// Covers R652.
 func TestEventsLostWhileThrottledAreLogged(t *testing.T) {
 	r := aeptest.NewRightsRig(t)
 	var log bytes.Buffer
