@@ -29,7 +29,7 @@ func (c Capabilities) Append(dst []byte) []byte {
 	}
 	dst = append(dst, `,"experimental":{"boot":`...)
 	dst = jsontext.AppendQuoted(dst, c.Boot)
-	dst = append(dst, `,"cursor":true,"release":true,"token_subprotocol":true`...)
+	dst = append(dst, `,"cursor":true,"kept_questions":true,"release":true,"token_subprotocol":true`...)
 	if c.May != nil {
 		dst = appendStrings(append(dst, `,"may":`...), c.May)
 	}

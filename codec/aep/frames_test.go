@@ -11,7 +11,7 @@ import (
 
 func TestFrames(t *testing.T) {
 	id := []byte(`"s\u0031"`)
-	const caps = `{"filters":["attr-match"],"replay":{"buffer":10000,"all":true},"capture":["none","metadata","redacted","full"],"control":{"accepts":[]},"roster":{},"experimental":{"boot":"b\"1","cursor":true,"release":true,"token_subprotocol":true,"heartbeat_ms":25000}}`
+	const caps = `{"filters":["attr-match"],"replay":{"buffer":10000,"all":true},"capture":["none","metadata","redacted","full"],"control":{"accepts":[]},"roster":{},"experimental":{"boot":"b\"1","cursor":true,"kept_questions":true,"release":true,"token_subprotocol":true,"heartbeat_ms":25000}}`
 	for _, c := range []struct{ rule, got, want string }{
 		{"R55", string(AppendCapabilities(nil, 10000, `b"1`)), caps},
 		{"R55", string(AppendDiscovery(nil, 10000, `b"1`)), `{"aep":["0.1"],"role":"collector","endpoints":{"events":"/events","stream":"/stream","socket":"/socket"},"capabilities":` + caps + `}`},

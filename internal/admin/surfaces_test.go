@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/keeper"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/push"
 	"github.com/sluice-relay/sluice/internal/aep/store"
@@ -46,6 +47,7 @@ func surfaceMetrics() (m report.Metrics) {
 	aep.WALMetrics(&m, historystore.WAL{Bytes: 818, Full: true})
 	aep.IngestMetrics(&m, store.IngestState{CommitWait: 12 * time.Millisecond, Window: 2400, Bottleneck: store.LogBottleneck}, report.NATS)
 	aep.SummaryMetrics(&m, 831, 0.75, true)
+	aep.KeptMetrics(&m, keeper.Stats{Open: 841, Answered: 842, Waiting: 843, RefusedKeys: 844, UsedBytes: 845, BudgetBytes: 846})
 	aep.PushMetrics(&m, push.Counters{Devices: 821, Sent: 822, Failed: 823, Gone: 824, Dropped: 825})
 	aep.ClusterMetrics(&m, 2, 3, 812*time.Second)
 	aep.NATSMetrics(&m, true, true)

@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/keeper"
 	"github.com/sluice-relay/sluice/internal/aep/listing"
 	"github.com/sluice-relay/sluice/internal/aep/otlpintake"
 	"github.com/sluice-relay/sluice/internal/aep/push"
@@ -84,6 +85,7 @@ func (r *running) metrics(m *report.Metrics) {
 		CacheMetrics(m, h.journal.CacheStats())
 		set := r.Hub().Summaries
 		SummaryMetrics(m, set.Reloaded(), math.Float64frombits(r.reloadRatio.Load()), set.IsMemoryBound())
+		KeptMetrics(m, r.KeptStats())
 		m.Commits("history", st.Batches, st.CommitTime)
 		IngestMetrics(m, r.IngestState(), r.logResource())
 	}
@@ -174,6 +176,17 @@ func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State) {
 	m.Gauge("sluice_history_stalled_seconds", "How long the current append has been waiting.", st.StalledFor)
 	m.Gauge("sluice_history_limit_bytes", "Size limit of the history: SLUICE_HISTORY, or in a cluster that of the stream.", state.MaxBytes)
 	m.Gauge("sluice_history_limit_seconds", "Age limit of the history: SLUICE_HISTORY_AGE, or in a cluster that of the stream.", state.MaxAge)
+}
+
+// KeptMetrics adds the kept questions of all fleets (R5053).
+func KeptMetrics(m *report.Metrics, st keeper.Stats) {
+	const help = "Kept questions that are open, or answered and not yet taken. Each node of a cluster counts all of them."
+	m.Gauge("sluice_kept_questions", help, st.Open, "state", keeper.Open)
+	m.Gauge("sluice_kept_questions", help, st.Answered, "state", keeper.Answered)
+	m.Gauge("sluice_kept_waiting_requests", "Requests that wait on this node for the answer to a kept question.", st.Waiting)
+	m.Gauge("sluice_kept_bytes", "Size of the records of kept questions, with room for their answers, as of this node's start or its latest new key.", st.UsedBytes)
+	m.Gauge("sluice_kept_limit_bytes", "Budget of sluice_kept_bytes: SLUICE_QUESTIONS.", st.BudgetBytes)
+	m.Counter("sluice_kept_refused_total", "New keys refused because of that budget, or because their fleet had 10,000 live questions.", st.RefusedKeys)
 }
 
 // WALMetrics adds the state of the write-ahead log of history.db.

@@ -177,7 +177,7 @@ func getAdmin(ctx context.Context, address, token string, roots *x509.CertPool) 
 }
 
 // labelledMetrics are the prefixes of the labelled series that checks use.
-var labelledMetrics = []string{certificateMetrics, reloadMetric, keysMetric, busyMetric, commitMetric, heldMetric, lagMetric, bottleneckMetric, exportResponses}
+var labelledMetrics = []string{certificateMetrics, reloadMetric, keysMetric, busyMetric, commitMetric, heldMetric, lagMetric, bottleneckMetric, exportResponses, keptMetric}
 
 // readMetrics returns the unlabelled samples, those of labelledMetrics with
 // their labels, and the sum of the panic counters.

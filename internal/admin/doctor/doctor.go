@@ -196,6 +196,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"storage", d.checkStorage},
 		{"history", d.ifAEP(d.checkHistory)},
 		{"summaries", d.ifAEP(d.ifRecent(d.checkSummaries))},
+		{"questions", d.ifAEP(d.checkQuestions)},
 		{"evictions", d.ifAEP(d.checkEvictions)},
 		{"events", d.ifAEP(d.checkEvents)},
 		{"otlp", d.ifAEP(d.checkExports)},

@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 }
 
 // checkCount is the number of findings in every report.
-const checkCount = 36
+const checkCount = 37
 
 // ruleNumber matches a rule of a contract, which means nothing to a user.
 var ruleNumber = regexp.MustCompile(`[ (](R|B|F|S|DR)\d{1,4}\b`)

@@ -35,6 +35,7 @@ func Commands(env *cmdline.Env) []*cli.Command {
 	a := &app{Env: env}
 	return []*cli.Command{
 		a.loginCommand(), a.logoutCommand(), a.openCommand(), a.tailCommand(), a.forwardCommand(), a.emitCommand(), a.controlCommand(),
-		a.sessionsCommand(), a.timelineCommand(), a.usageCommand(), a.fleetsCommand(), a.historyCommand(), a.validateCommand(), a.demoCommand(),
+		a.sessionsCommand(), a.timelineCommand(), a.approvalsCommand(), a.usageCommand(), a.fleetsCommand(), a.historyCommand(),
+		a.validateCommand(), a.demoCommand(),
 	}
 }

@@ -99,7 +99,7 @@ func (s *Surface) mayKeep(x *serve.Exchange) bool {
 
 // askingFleet returns nil if it has refused the request.
 func (s *Surface) askingFleet(x *serve.Exchange, g *auth.Grant) *hub.Fleet {
-	if !s.mayKeep(x) || !permitted(x, g, auth.Publish) {
+	if !s.guarded(x) || !permitted(x, g, auth.Publish) || !s.mayKeep(x) {
 		return nil
 	}
 	f, err := s.hub.Fleet(g.Fleet)

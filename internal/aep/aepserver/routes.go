@@ -63,7 +63,7 @@ func init() {
 		"/cursor":          {cors: true, methods: methods{"GET": (*Surface).getCursorStatus}},
 		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
-		"/questions":       {methods: methods{"POST": (*Surface).postQuestion, "DELETE": (*Surface).withdrawQuestion}},
+		"/questions":       {methods: methods{"GET": (*Surface).listQuestions, "POST": (*Surface).postQuestion, "DELETE": (*Surface).withdrawQuestion}},
 		"/usage":           {cors: true, methods: methods{"GET": (*Surface).getUsage}},
 		"/fleets":          {cors: true, methods: methods{"GET": (*Surface).getFleets, "DELETE": (*Surface).eraseFleet}},
 		"/devices":         {methods: methods{"POST": (*Surface).devices, "DELETE": (*Surface).devices}},

@@ -251,21 +251,3 @@ func (k *Keeper) wakeLocked(q *question, w *waiter) {
 	w.timer.Stop()
 	w.wake()
 }
-
-// LiveQuestion names a record that was open or answered when this node last heard of it.
-type LiveQuestion struct {
-	Fleet, ID string
-	State     State
-}
-
-// Live lists the live questions of all fleets, in no order.
-func (k *Keeper) Live() (list []LiveQuestion) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for _, q := range k.live {
-		if isLive(q.state) {
-			list = append(list, LiveQuestion{q.fleet.Name, q.id, q.state})
-		}
-	}
-	return list
-}

@@ -63,6 +63,7 @@ type Keeper struct {
 
 	// Atomic.
 	refusedKeys atomic.Int64
+	usedBytes   atomic.Int64 // a copy of ledger.total, whose lock may wait for the store
 }
 
 // New returns a Keeper that keeps nothing until it has a journal.
@@ -122,6 +123,7 @@ type Stats struct {
 	Open, Answered int64
 	Waiting        int64 // requests on this node
 	RefusedKeys    int64 // by a limit, since the start
+	UsedBytes      int64 // when this node last read or added to the charges
 	BudgetBytes    int64
 }
 
@@ -129,7 +131,7 @@ type Stats struct {
 func (k *Keeper) Stats() Stats {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	s := Stats{RefusedKeys: k.refusedKeys.Load(), BudgetBytes: k.cfg.BudgetBytes}
+	s := Stats{RefusedKeys: k.refusedKeys.Load(), UsedBytes: k.usedBytes.Load(), BudgetBytes: k.cfg.BudgetBytes}
 	for _, c := range k.fleets {
 		s.Open += int64(c.open)
 		s.Answered += int64(c.answered)

@@ -2,7 +2,6 @@ package keeper
 
 import (
 	"context"
-	"maps"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/hub"
@@ -159,18 +158,15 @@ func (k *Keeper) charge(ctx context.Context, fleet string, bytes int64) error {
 	}
 	l.byFleet[fleet] += bytes
 	l.total += bytes
+	k.usedBytes.Store(l.total)
 	return nil
 }
 
-// Charges returns the bytes that count for each fleet that has records. They may be a second old.
-func (k *Keeper) Charges(ctx context.Context) (map[string]int64, error) {
-	if k.records == nil {
-		return nil, nil
-	}
+// measure brings Stats.UsedBytes up to date.
+func (k *Keeper) measure(ctx context.Context) error {
 	k.ledger.mu.Lock()
 	defer k.ledger.mu.Unlock()
-	err := k.readChargesLocked(ctx)
-	return maps.Clone(k.ledger.byFleet), err
+	return k.readChargesLocked(ctx)
 }
 
 func (k *Keeper) readChargesLocked(ctx context.Context) error {
@@ -189,5 +185,6 @@ func (k *Keeper) readChargesLocked(ctx context.Context) error {
 		l.byFleet[fleet] = bytes
 		l.total += bytes
 	}
+	k.usedBytes.Store(l.total)
 	return nil
 }

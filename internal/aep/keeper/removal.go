@@ -203,7 +203,7 @@ func (k *Keeper) nextChore() (_ chore, ok bool) {
 func (k *Keeper) do(c chore) error {
 	switch {
 	case c.fleet == "":
-		return k.applyAllMarkers()
+		return cmp.Or(k.applyAllMarkers(), unlessAbsent(k.measure(k.life)))
 	case c.session == "":
 		return k.Erase(c.fleet)
 	}

@@ -119,7 +119,8 @@ func TestAnErasureRemovesOnlyItsFleetsRecords(t *testing.T) {
 				}
 				n.pass(time.Second)
 				wantEqual(t, "records after a late write", len(n.stored()), 1)
-				wantEqual(t, "live questions", len(n.Keeper.Live()), 1)
+				stats := n.Keeper.Stats()
+				wantEqual(t, "live questions", stats.Open+stats.Answered, 1)
 				n.allowed("answered")
 				n = n.restart(&file{})
 				n.want("answered", "allow by ada")

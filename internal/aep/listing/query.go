@@ -199,6 +199,12 @@ func (queue *Queue) Enter() error {
 // Leave ends a query.
 func (queue *Queue) Leave() { queue.pending.Add(-1) }
 
+// BeginList waits until the queue may build another page of what has changed since a time.
+func (queue *Queue) BeginList() (end func()) {
+	queue.sinceLists <- struct{}{}
+	return func() { <-queue.sinceLists }
+}
+
 // Count returns how many queries are running or waiting in the queue.
 func (queue *Queue) Count() int64 { return queue.pending.Load() }
 

@@ -15,8 +15,7 @@ import (
 
 // SessionsSince lists a page of the sessions that were written since a time.
 func (s *Queries) SessionsSince(queue *Queue, q Query, millis int64) ([]byte, error) {
-	queue.sinceLists <- struct{}{}
-	defer func() { <-queue.sinceLists }()
+	defer queue.BeginList()()
 	next := PageToken{cursor: cmp.Or(q.Resume.cursor, s.store.Head())}
 	list := sinceList{count: q.Count + 1} // the last shows that there are more
 	s.inSlices(queue, func(pause func()) {

@@ -10,7 +10,7 @@
 //     [Session.AsAsked] is what to show above the question.
 //   - [FetchAnswersFor] says whose questions a token may answer.
 //   - [FetchOmitted] gets the questions that are too large for the list.
-//   - [FetchUsage] gets the totals of all sessions over time.
+//   - [FetchUsage] gets the totals of all sessions over time, and [FetchApprovals] the kept questions.
 //   - [Delete] deletes a session (DELETE /sessions, R820), and [EraseFleet] a fleet.
 //
 // All text that it formats is safe for a terminal.

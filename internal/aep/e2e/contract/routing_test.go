@@ -463,7 +463,7 @@ func TestDiscoveryDescribesTheRelay(t *testing.T) {
 		}
 		capabilities := `{"filters":["attr-match"],"replay":{"buffer":` + buffer + `,"all":true},` +
 			`"capture":["none","metadata","redacted","full"],"control":{"accepts":[]},"roster":{},` +
-			`"experimental":{"boot":` + relaytest.Quote(boot) + `,"cursor":true,"release":true,"token_subprotocol":true,"heartbeat_ms":25000}}`
+			`"experimental":{"boot":` + relaytest.Quote(boot) + `,"cursor":true,"kept_questions":true,"release":true,"token_subprotocol":true,"heartbeat_ms":25000}}`
 		wantJSON(t, "R55", string(r.Body), `{"aep":["0.1"],"role":"collector",`+
 			`"endpoints":{"events":"/events","stream":"/stream","socket":"/socket"},"capabilities":`+capabilities+`}`)
 		w := f.Dial(t, relaytest.WSOptions{})

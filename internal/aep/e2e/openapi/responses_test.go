@@ -62,6 +62,7 @@ func TestResponsesAreAsDescribed(t *testing.T) {
 		c.status()
 		c.tokenRefusals()
 	}
+	start(map[string]string{"AEP_TOKEN": plain, "SLUICE_HISTORY": "64MiB", "SLUICE_QUESTIONS": "1MiB"}).questions()
 	service := pushtest.Start(t)
 	start(service.Settings(map[string]string{"AEP_TOKEN": plain, "SLUICE_ACCESS": accessFile})).devices(service.Subscribe())
 	start(nil).withoutTokens()

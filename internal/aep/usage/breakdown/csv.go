@@ -5,19 +5,13 @@ import (
 	"encoding/csv"
 	"iter"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/tabular"
 )
-
-// formula matches what a spreadsheet would take for the start of a formula. That may also
-// follow a comma or semicolon, which spreadsheets in some locales treat as the end of a cell.
-var formula = regexp.MustCompile(`(^|[;,])([\pZ"]*[-+=@－＋＝＠])`)
-
-// cell makes a name text for a spreadsheet (R2312).
-func cell(name string) string { return formula.ReplaceAllString(plain(name), "$1'$2") }
 
 // csv writes the answer as CSV. That format has no place for notes, so extra columns say which
 // rows are approximate because of the time zone, and which have names merged into "other".
@@ -44,11 +38,11 @@ func (a *Answer) csv(rows iter.Seq[Row], rowBytes int) []byte {
 
 func (a *Answer) csvHead(currencies []string) (head []string) {
 	for _, column := range a.By {
-		head = append(head, cell(column))
+		head = append(head, tabular.CSVCell(column))
 	}
 	head = append(head, "input_tokens", "output_tokens", "tokens_without_cost")
 	for _, currency := range currencies {
-		head = append(head, cell("cost_"+currency))
+		head = append(head, tabular.CSVCell("cost_"+currency))
 	}
 	head = append(head, "complete_since")
 	if a.Zone != "" {
@@ -62,7 +56,7 @@ func (a *Answer) csvHead(currencies []string) (head []string) {
 
 func (a *Answer) csvRecord(row Row, currencies, reasons []string) (record []string) {
 	for _, column := range a.By {
-		record = append(record, cell(row.name(column)))
+		record = append(record, tabular.CSVCell(row.name(column)))
 	}
 	for _, n := range []int64{row.InputTokens, row.OutputTokens, row.TokensWithoutCost} {
 		record = append(record, strconv.FormatInt(n, 10))
@@ -76,10 +70,10 @@ func (a *Answer) csvRecord(row Row, currencies, reasons []string) (record []stri
 	}
 	record = append(record, a.CompleteSince.UTC().Format(time.RFC3339))
 	if a.Zone != "" {
-		record = append(record, cell(a.Zone), cell(strings.Join(reasons, " ")))
+		record = append(record, tabular.CSVCell(a.Zone), tabular.CSVCell(strings.Join(reasons, " ")))
 	}
 	if len(a.Folded) > 0 {
-		record = append(record, cell(strings.Join(row.Folded, " ")))
+		record = append(record, tabular.CSVCell(strings.Join(row.Folded, " ")))
 	}
 	return record
 }

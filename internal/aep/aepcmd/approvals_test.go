@@ -1,0 +1,205 @@
+package aepcmd
+
+import (
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
+)
+
+const approvalsAccess = `grant = [
+  { name = "worker", token = "worker", may = ["publish"] },
+  { name = "ada", token = "ada", may = ["observe", "control"] },
+  { name = "red", token = "red", fleet = "red", may = ["publish", "observe"] },
+  { name = "wall", token = "wall", may = ["observe"], capture = "metadata" },
+  { name = "blind", token = "blind", may = ["observe"], capture = "none" },
+  { name = "shop", token = "shop", may = ["observe"], filter = { sluiceproject = "shop" } },
+  { name = "inbox", token = "inbox", may = ["observe"], filter = { type = "attention.requested" } },
+]`
+
+// keptRelay is a relay that keeps questions, all of which are asked in the session job.
+type keptRelay struct {
+	*fixture.Relay
+	t *testing.T
+}
+
+func startKeptRelay(t *testing.T) keptRelay {
+	access := (&fixture.Issuer{T: t, Dir: t.TempDir()}).Write("access.toml", approvalsAccess)
+	p := fixture.Start(t, map[string]string{"AEP_TOKEN": "plain", "SLUICE_ACCESS": access, "SLUICE_HISTORY": "64MiB", "SLUICE_HISTORY_SYNC": "off"})
+	p.AwaitProbe(t, "GET", "/readyz", 200, "ready\n")
+	return keptRelay{p, t}
+}
+
+// ask asks for a permission, or takes it, and returns the question's session. The key is also its project.
+func (r keptRelay) ask(token, key, prompt string, timeout time.Duration) string {
+	r.t.Helper()
+	body, _ := json.Marshal(map[string]any{
+		"session": "job", "key": key, "agent": "refunds", "taker": "t", "capture": "full", "timeout_ms": timeout.Milliseconds(),
+		"attributes": map[string]string{"sluiceproject": key},
+		"data":       map[string]any{"kind": "permission", "prompt": prompt, "options": []map[string]string{{"id": "allow"}, {"id": "deny"}}},
+	})
+	response := r.Do(r.t, "POST", r.Bearing("POST", "/questions", "Bearer "+token, string(body), "Content-Type: application/json"))
+	fixture.WantStatusText(r.t, key, response, 200, `"state"`)
+	return fixture.Submatch(r.t, `"session":"(.*?)"`, string(response.Body))
+}
+
+func (r keptRelay) run(token string, args ...string) string {
+	r.t.Helper()
+	o := sluice.Run(r.t, nil, []string{"AEP_TOKEN=" + token}, append(args, "--url", r.Addr)...)
+	if o.Code != cmdline.ExitOK {
+		r.t.Fatalf("%s as %s: exit %d:\n%s", args, token, o.Code, o.Stderr)
+	}
+	return o.Stdout
+}
+
+func (r keptRelay) answer(session string, flags ...string) {
+	r.t.Helper()
+	r.run("ada", append([]string{"control", "respond", "--yes", "--session", session}, flags...)...)
+}
+
+func (r keptRelay) list(token string, flags ...string) (list []aep.Approval) {
+	r.t.Helper()
+	for line := range strings.Lines(r.run(token, append([]string{"approvals", "--json"}, flags...)...)) {
+		var q aep.Approval
+		fixture.NoError(r.t, json.Unmarshal([]byte(line), &q))
+		list = append(list, q)
+	}
+	return list
+}
+
+// Covers R5050 and R5051.
+func TestApprovalsShowWhatTheReaderMaySee(t *testing.T) {
+	r := startKeptRelay(t)
+	began := time.Now().Truncate(time.Second)
+	r.ask("red", "foreign", "Red?", time.Hour)
+	r.ask("worker", "waiting", "One?", time.Hour)
+	r.answer(r.ask("worker", "untaken", "Two?", time.Hour), "--option", "allow")
+	r.answer(r.ask("worker", "paid", "Three?", time.Hour), "--option", "allow")
+	r.ask("worker", "paid", "Three?", time.Hour)
+	r.answer(r.ask("worker", "shop", "Four?", time.Hour), "--option", "deny", "--text", "too much")
+	f := func(token, flags string, want ...string) {
+		t.Helper()
+		got := map[string]bool{}
+		for _, q := range r.list(token, strings.Fields(flags)...) {
+			got[strings.Join(strings.Fields(fmt.Sprintln(q.Fleet, q.Session, q.Key, q.State, q.Prompt, q.Option, q.Text, q.By)), " ")] = true
+		}
+		for _, line := range want {
+			if !got[line] {
+				t.Errorf("%s %s: %q is not among %v", token, flags, line, got)
+			}
+		}
+		if len(got) != len(want) {
+			t.Errorf("%s %s: got %v, want %q", token, flags, got, want)
+		}
+	}
+	const (
+		foreign = "red job foreign open Red?"
+		open    = "default job waiting open One?"
+		untaken = "default job untaken answered Two? allow ada"
+		taken   = "default job paid taken Three? allow ada"
+		denied  = "default job shop denied Four? deny too much ada"
+	)
+	f("plain", "", foreign, open, untaken, taken, denied)
+	f("plain", "--state open", foreign, open)
+	f("red", "", foreign)
+	f("red", "--state answered")
+	f("ada", "--since 1h", open, untaken, taken, denied)
+	f("ada", "--since 2999-01-01T00:00:00Z")
+	f("ada", "--state open --since 2999-01-01T00:00:00Z")
+	f("ada", "--state open", open)
+	f("ada", "--state answered", untaken)
+	f("shop", "", denied)
+	f("shop", "--state answered")
+	f("wall", "--state denied", "default job shop denied refunds requests permission deny ada")
+	f("blind", "--state denied", "default job shop denied ada")
+	f("inbox", "--state denied", "default job shop denied Four?")
+
+	q := r.list("ada", "--state", "taken")[0]
+	if q.AskedAt.Before(began) || q.AnsweredAt.Before(q.AskedAt) || q.TakenAt.Before(q.AnsweredAt) || !q.ExpiresAt.After(q.TakenAt) {
+		t.Errorf("the times are out of order: %+v", q)
+	}
+	if q := r.list("ada", "--state", "answered")[0]; !q.TakenAt.IsZero() {
+		t.Errorf("nobody has taken %+v", q)
+	}
+
+	r.ask("worker", "late", "Five?", time.Second)
+	poll.Until(t, "the question expires", func() bool { return len(r.list("ada", "--state", "expired")) == 1 })
+	f("ada", "--state open", open)
+
+	fixture.WantStatusText(t, "deletion", r.Do(t, "DELETE", r.Bearing("DELETE", "/sessions?session=job&fleet=default", "Bearer plain", "")), 200, "")
+	poll.Until(t, "the text is blanked", func() bool { return !strings.Contains(r.run("ada", "approvals"), "Four?") })
+	f("ada", "--state denied", "default job shop denied deny ada")
+}
+
+// Covers R5050.
+func TestApprovalsAreNotCutAtAPage(t *testing.T) {
+	r := startKeptRelay(t)
+	const count = 80 // more than one response holds
+	for i := range count {
+		r.ask("worker", fmt.Sprint("k", i), strings.Repeat("x", 15_000), time.Hour)
+	}
+	for _, flags := range [][]string{nil, {"--state", "open"}} {
+		keys := map[string]bool{}
+		for _, q := range r.list("ada", flags...) {
+			keys[q.Key] = true
+		}
+		if len(keys) != count {
+			t.Errorf("%q lists %d of %d questions", flags, len(keys), count)
+		}
+	}
+	for _, query := range []string{"", "?state=open", "?limit=1"} {
+		fixture.WantStatusText(t, query, r.Get(t, "/questions"+query), 200, `"more":true`)
+	}
+	if text := r.run("ada", "approvals", "--csv"); strings.Count(text, "asked_at") != 1 {
+		t.Error("the CSV needs exactly one head")
+	}
+}
+
+// Covers R5052.
+func TestApprovalsKeepTextAsText(t *testing.T) {
+	r := startKeptRelay(t)
+	const prompt = "=cmd()\x1b[2J\ntaken \u202e;@x"
+	r.answer(r.ask("worker", "+1", prompt, time.Hour), "--option", "deny", "--text", "-2+3")
+	if got := r.list("ada")[0].Prompt; got != prompt {
+		t.Errorf("JSON has %q", got)
+	}
+	for _, format := range [][]string{{"approvals"}, {"approvals", "--csv"}} {
+		if text := r.run("ada", format...); strings.ContainsAny(text, "\x1b\u202e") || strings.Contains(text, "\ntaken") {
+			t.Errorf("%q prints %q", format, text)
+		}
+	}
+	rows, err := csv.NewReader(strings.NewReader(r.run("ada", "approvals", "--csv"))).ReadAll()
+	fixture.NoError(t, err)
+	row := rows[1]
+	if row[2] != "'+1" || !strings.HasPrefix(row[5], "'=cmd()") || !strings.HasSuffix(row[5], ";'@x") || row[7] != "'-2+3" || row[8] != "ada" {
+		t.Errorf("the CSV has %q", row)
+	}
+}
+
+// Covers R5050 and R5052.
+func TestApprovalsRefusals(t *testing.T) {
+	r := startKeptRelay(t)
+	f := func(addr, token, args string, code int, want string) {
+		t.Helper()
+		o := sluice.Run(t, nil, []string{"AEP_TOKEN=" + token}, append([]string{"approvals", "--url", addr}, strings.Fields(args)...)...)
+		if o.Code != code || !strings.Contains(o.Stderr, want) || o.Stdout != "" {
+			t.Errorf("%s %s: exit %d, want %d with %q:\n%s%s", token, args, o.Code, code, want, o.Stdout, o.Stderr)
+		}
+	}
+	f(r.Addr, "ada", "", cmdline.ExitOK, "no kept question")
+	f(r.Addr, "worker", "", cmdline.ExitFailed, "observe")
+	f(r.Addr, "ada", "--state allowed", cmdline.ExitUsage, "is not one of")
+	f(r.Addr, "ada", "--since soon", cmdline.ExitUsage, "neither an age")
+	f(r.Addr, "ada", "--json --csv", cmdline.ExitUsage, "cannot be combined")
+	f(fixture.Start(t, map[string]string{"AEP_TOKEN": "plain"}).Addr, "plain", "", cmdline.ExitFailed, "SLUICE_HISTORY")
+	for _, query := range []string{"state=allowed", "state=", "since=soon", "page=x", "limit=0", "session=job", "state=open&state=taken"} {
+		fixture.WantStatusText(t, query, r.Get(t, "/questions?"+query), 400, "")
+	}
+}
