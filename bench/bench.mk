@@ -127,7 +127,7 @@ bench-ahead: build
 APPROVALS_FLAGS ?=
 
 .PHONY: bench-approvals
-bench-approvals: $(NATS) ## measure kept questions with a file, with NATS and through each client (3 minutes, 2 GB)
+bench-approvals: $(NATS) ## measure kept questions with a file, with NATS and through each client (writes a million records to each)
 	$(WITH_NATS) $(WITH_RUNTIMES) $(GO) test -run '^$$' -bench . -benchtime 2s -timeout 30m ./internal/aep/e2e/keptfaults $(APPROVALS_FLAGS)
 
 .PHONY: bench-grants
