@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 var endedCount = flag.Int("kept.records", 1_000_000, "ended records in BenchmarkRecords")
@@ -19,6 +20,8 @@ const (
 	liveCount   = 10_000
 	recentCount = 100
 	startCount  = 3
+	// quietTime exceeds the time after which the relay notes a change's events in its record.
+	quietTime = 4 * time.Second
 )
 
 // BenchmarkRecords measures a start with many ended and live records, beside one with
@@ -45,16 +48,21 @@ func BenchmarkRecords(b *testing.B) {
 		full := n.timeStart(newCall(crowdKey(liveCount-1)), "open")
 
 		// NATS dates each record itself, so the older ones cannot be an hour old.
-		recent := time.Now().UTC().Format(time.RFC3339Nano)
+		var recent string
+		poll.Until(b, "the relay has noted which events it has stored", func() bool {
+			recent = time.Now().UTC().Format(time.RFC3339Nano)
+			time.Sleep(quietTime)
+			return n.countListed(recent) == 0
+		})
 		for i := range recentCount {
 			n.wantWithdraw(newCall(crowdKey(i)), "withdrawn")
 		}
 		var lists []time.Duration
 		for b.Loop() {
 			begun := time.Now()
-			out := n.command("ada", "approvals", "--url", "http://"+n.addr, "--json", "--since", recent)
+			got := n.countListed(recent)
 			lists = append(lists, time.Since(begun))
-			if got := strings.Count(out, "\n"); got != recentCount {
+			if got != recentCount {
 				b.Fatalf("approvals lists %d records, want %d", got, recentCount)
 			}
 		}
@@ -63,6 +71,10 @@ func BenchmarkRecords(b *testing.B) {
 		b.ReportMetric(full-nearlyEmpty, "start-longer-ms")
 		b.ReportMetric(quantile(lists, 0.5), "list-ms")
 	})
+}
+
+func (n *node) countListed(since string) int {
+	return strings.Count(n.command("ada", "approvals", "--url", "http://"+n.addr, "--json", "--since", since), "\n")
 }
 
 // timeStart returns the median of the milliseconds from a start until a call has its reply.
