@@ -155,6 +155,9 @@ func (r *Record) respond(g *auth.Grant, command *aep.Event, a Answer) error {
 	if err != nil {
 		return err
 	}
+	if checked.Option != optionDeny && r.isAbove(g.Capture) { // the digest may be guessed, or another reader's
+		return aep.ErrTextWithheld
+	}
 	a.Option, a.Text = checked.Option, checked.Text
 	if len(a.Text) > maxAnswerBytes {
 		if a.Option != optionDeny { // nothing keeps a person from refusing
@@ -169,6 +172,13 @@ func (r *Record) respond(g *auth.Grant, command *aep.Event, a Answer) error {
 		r.end(Denied, a.At)
 	}
 	return nil
+}
+
+// isAbove reports whether a ceiling hides the question's text.
+func (r *Record) isAbove(ceiling aep.Ceiling) bool {
+	limit, isSet := ceiling.Level()
+	level, _ := aep.ParseLevel(r.Capture)
+	return isSet && limit < level
 }
 
 // reject returns a control.rejected, whose position it takes from the record.

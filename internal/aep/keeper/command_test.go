@@ -37,6 +37,20 @@ func TestAnAnswerGetsTheChecksOfAnyAsker(t *testing.T) {
 }
 
 // Covers R5022.
+func TestAnAnswerNeedsTheCeilingEvenWithTheRightDigest(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		for _, level := range []string{"redacted", "full"} {
+			q := n.open(level, object{"capture": level})
+			n.command("phone", allow(q), "text-withheld")
+			n.want(level, "open")
+			n.command("phone", deny(q), "accepted")
+		}
+		n.command("phone", allow(n.open("shown", object{"capture": "metadata"})), "accepted")
+		n.want("shown", "allow by phone")
+	})
+}
+
+// Covers R5022.
 func TestAnAnswersTextReachesOnlyTheRecordAndItsEvent(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		input := object{"data": object{"kind": "input", "prompt": "Which account?"}}
