@@ -86,7 +86,8 @@ func (c *call) do(caller context.Context) (Result, error) {
 			return result, nil
 		case ctx.Err() != nil:
 			continue
-		case errors.Is(err, ErrUnsupported) && c.wait == 0: // later, it is an old node in a rolling upgrade
+		case errors.Is(err, ErrUnsupported) && c.wait == 0 && began.IsZero():
+			// Later, it is an old node in a rolling upgrade, and another may have handed out the answer.
 			return Result{}, err
 		case errors.Is(err, errSilent):
 			slowness.RunOut()
@@ -132,7 +133,7 @@ func (c *call) attempt(ctx context.Context, limit time.Duration) (result Result,
 	if err != nil {
 		return Result{}, err
 	}
-	if json.Unmarshal(text, &result) != nil || result.State == "" {
+	if json.Unmarshal(text, &result) != nil || !result.isWhole() {
 		return Result{}, errNoResult
 	}
 	return result, nil

@@ -62,6 +62,11 @@ type Result struct {
 	By string `json:"by"`
 }
 
+// isWhole reports whether it has a state, and an answer if that state promises one.
+func (r Result) isWhole() bool {
+	return r.State != "" && (r.State != Answered || r.Answer.Option != "" || r.Answer.Text != "")
+}
+
 // Meaning says why a call with this result has no answer.
 func (r Result) Meaning() string {
 	switch r.State {

@@ -46,7 +46,7 @@ func (*script) Retry(ctx context.Context, _ error) error {
 
 // state returns a result whose question expires in an hour.
 func state(name string) (*http.Response, error) {
-	body := fmt.Sprintf(`{"state":%q,"expires_at":%q}`, name, time.Now().Add(time.Hour).Format(time.RFC3339))
+	body := fmt.Sprintf(`{"state":%q,"expires_at":%q,"answer":{"option":"allow"}}`, name, time.Now().Add(time.Hour).Format(time.RFC3339))
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
 }
 

@@ -80,6 +80,26 @@ func TestTheRetriesOfAKeptQuestionNameOneTaker(t *testing.T) {
 	})
 }
 
+// The lost response may have had the Allow, which only this call can still get.
+//
+// Covers R5073, R5074.
+func TestAnOldNodeEndsAKeptQuestionOnlyAtItsFirstRequest(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		old := scriptedReply{http.StatusNotFound, "an old node"}
+		d, _ := team.script(nil, old, scriptedReply{http.StatusBadGateway, "lost"}, old, scriptedAllow)
+		wantCause(t, d.askKept("k").fails("refused"), "upgrade")
+		d.askKept("k").wantAnswer(allowedByAlice)
+	})
+}
+
+// Covers R5071.
+func TestAReplyWithoutItsAnswerDecidesNothing(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		d, _ := team.script(nil, scriptedReply{http.StatusOK, `{"state":"answered"}`}, scriptedAllow)
+		d.askKept("k").wantAnswer(allowedByAlice)
+	})
+}
+
 // Covers R5073.
 func TestAnOutageAfterTheExpiryEndsTheWait(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {

@@ -185,9 +185,7 @@ class _Call:
             expiry = _expiry_in(reply)
             reply = await self._attempt(_POLL_SECONDS)
             while not reply and time.time() < expiry:
-                reply = await self._attempt(
-                    0
-                )  # it shows at once that the relay is back
+                reply = await self._attempt(0)  # shows at once that the relay is back
             reply = reply or await self.state()
             is_quick = time.monotonic() - began < _PACE_SECONDS
             quick_polls = quick_polls + 1 if is_quick else 0
@@ -204,7 +202,7 @@ class _Call:
         try:
             text = await self._relay.exchange(self._method, self._target, body, wait)
             reply = decode(text)
-            if not string(reply, "state"):
+            if not _is_whole(reply):
                 raise ConnectionError("its answer is not the state of a question")
         except Exception as error:
             await self._attempts.failed(self._interpret(error))
@@ -217,8 +215,11 @@ class _Call:
         """Gives a status the meaning that it has on this route."""
         if not isinstance(error, StatusError):
             return error
-        # After a reply, a 404 is from a node that is not upgraded yet: an outage.
-        if error.status == 404 and not self._attempts.has_worked:
+        is_first = not (self._attempts.has_worked or self._attempts.has_failed())
+        if error.status == 404 and not is_first:
+            # A node that is not upgraded yet. Another may have handed out the answer.
+            return ConnectionError(str(error))
+        if error.status == 404:
             cause = f"the relay at {self._relay.access.url} keeps no questions"
             message = f"{cause}: upgrade it to Sluice 1.13 or later ({error})"
             return SluiceError("refused", message, "unsupported")
@@ -229,6 +230,14 @@ class _Call:
             # Such as another asker's key, which no renewal of the token mends.
             return SluiceError("unauthorized", str(error))
         return error
+
+
+def _is_whole(reply: Event) -> bool:
+    """Reports whether it has a state, and an answer if that state promises one."""
+    state, answer = string(reply, "state"), child(reply, "answer")
+    if state == "answered":
+        return bool(string(answer, "option") or string(answer, "text"))
+    return bool(state)
 
 
 def _expiry_in(reply: Event) -> float:
