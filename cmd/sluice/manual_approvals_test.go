@@ -13,7 +13,9 @@ const (
   { name = "worker", token = "worker", may = ["publish", "observe"] },
   { name = "ada", token = "ada", may = ["observe", "control"] },
 ]`
-	approvalsShop = `export const findOrder = (key) => key.startsWith("order-") && { euros: 120 };
+	approvalsShop = `import { existsSync, writeFileSync } from "node:fs";
+export const findUnpaid = (key) => key.startsWith("order-") && !existsSync(key) && { euros: 120 };
+export const markPaid = (key) => writeFileSync(key, "");
 export const pay = (order, { idempotencyKey }) => console.log("paying", order.euros, "under", idempotencyKey);`
 	approvalsWebhook = `import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
@@ -69,6 +71,7 @@ func TestManualApprovals(t *testing.T) {
 
 	stop := r.Start(example("Wake a worker", "js"))
 	follower := r.Last
+	r.Await("order-7 nothing to pay", follower) // an old wake-up
 	refund("order-8", "pending")
 	answer("order-8", "allow")
 	r.Await("paying 120 under order-8\norder-8 paid", follower)
