@@ -74,6 +74,9 @@ func (w *world) playUndisturbed(ways []string) {
 	for _, asker := range askers {
 		for _, way := range ways {
 			for _, reader := range ceilings {
+				if reader == "metadata" && w.askers != "" {
+					continue // an asker of 1.12 accepts her Allow, which is why askers must upgrade
+				}
 				w.ask(asker, reader, way).play(0)
 			}
 			r := w.ask(asker, "full", way)
