@@ -108,7 +108,8 @@ func (k *Keeper) review(q *question) error {
 	switch {
 	case k.live[q.id] != q:
 	case r.State != "":
-		k.scheduleLocked(q, nextReview(r))
+		// The pause keeps a review that has changed nothing from repeating at once.
+		k.scheduleLocked(q, time.Now().Add(max(time.Until(nextReview(r)), minPause)))
 	case q.revision == revision: // the store has removed it
 		k.dropLocked(q)
 	}
