@@ -153,7 +153,12 @@ func (k *Keeper) HoldsFleet(fleet string, until time.Time) (found bool, _ error)
 	if k.records == nil {
 		return false, nil
 	}
-	err := k.records.List(k.life, history.RecordQuery{Fleet: fleet}, func(s history.Stored) bool {
+	// A node has the charges in memory, so a fleet without records need not wait for NATS.
+	charges, err := k.records.Charges(k.life)
+	if _, hasRecords := charges[fleet]; !hasRecords {
+		return false, unlessAbsent(err)
+	}
+	err = k.records.List(k.life, history.RecordQuery{Fleet: fleet}, func(s history.Stored) bool {
 		r, err := Decode(s)
 		found = !k.isErased(s) && (err != nil || !r.Asked.After(until))
 		return !found

@@ -105,6 +105,9 @@ func TestANodeThatIsCutOffWithholdsUntilItHasTheErasureInCluster(t *testing.T) {
 func TestLateEventsDoNotReachTheNextOwnerInCluster(t *testing.T) {
 	t.Parallel()
 	good, lonely, l := startLinkedNodes(t)
+	poll.Until(t, "the node knows that it has no kept questions", func() bool {
+		return lonely.do("plain", "GET /questions?state=open", "").Status == 200
+	})
 	heal := l.cut(t)
 	good.publish("acme", formerMark)
 	lonely.reloadErased(good.eraseAt())
