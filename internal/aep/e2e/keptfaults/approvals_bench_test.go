@@ -176,6 +176,9 @@ func BenchmarkApprovals(b *testing.B) {
 		batches := 0
 		for b.Loop() {
 			work(fmt.Sprint("batch", batches), count, width)
+			if b.Failed() {
+				b.FailNow()
+			}
 			batches++
 		}
 		b.ReportMetric(0, "ns/op")
