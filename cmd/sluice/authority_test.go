@@ -32,6 +32,7 @@ var dialling = []string{
 	"adapter --url $URL --listen 127.0.0.1:0",
 	"aepws emit --url $URL $DIR/aepws.json",
 	"aepws tail --url $URL",
+	"approvals --url $URL",
 	"ask --url $URL Deploy?",
 	"control cancel --url $URL --session s --run r",
 	"control pause --url $URL --session s",
@@ -65,7 +66,7 @@ var dialling = []string{
 // notDialling has the commands that need no certificate authority of this kind.
 var notDialling = []string{
 	"adapter away", "adapter here", "adapter hook", "adapter status", "adapter stop", "adapter uninstall",
-	"history backup", "history export", "history restore", "logout",
+	"history backup", "history export", "history restore", "history void", "logout",
 	"init", "invite", "people", "revoke",
 	"sync backup", "sync check", "sync status", "token key", "token new", "token print", "up", "validate", "version",
 }

@@ -136,12 +136,15 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 		"firehose-wait-for-producer": "1", "sync-registration": "nobody",
 		"history": "7777777", "history-age": "7m0s", "history-sync": "off", "board": "off", "pace": "off", "cluster": "tls://a.example:7", "cluster-replicas": "5",
 		"push": "off", "push-hosts": "push.example:7", "memory-limit": "777777777", "max-subscriber-age": "7s",
+		"questions": "7777777", "questions-age": "7h0m0s",
 	}
 	env := map[string][]string{ // what a flag has no effect without
 		"tls-cert": withTLS[1:], "tls-key": withTLS[:1], "tls-host": append(withTLS, "AEP_ALLOW_OPEN=1"), "tls-port": withTLS, "domain": withACME, "acme-directory": withACME,
 		"host":                       {"AEP_ALLOW_OPEN=1"},
 		"proxy-protocol":             {"SLUICE_TRUSTED_PROXIES=::1"},
 		"history-age":                {"SLUICE_HISTORY=1GiB"},
+		"questions":                  {"SLUICE_HISTORY=1GiB"},
+		"questions-age":              {"SLUICE_HISTORY=1GiB"},
 		"cluster-domain":             {"SLUICE_CLUSTER=a.example"},
 		"cluster-name":               {"SLUICE_CLUSTER=a.example"},
 		"max-subscriber-age":         {"SLUICE_CLUSTER=a.example"},
