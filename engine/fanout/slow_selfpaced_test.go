@@ -78,6 +78,9 @@ func stallInBurst(t *testing.T, beyond int) (b *besideCrowd, notices []int64) {
 
 // Covers R420.
 func TestSheddingAQueueCopiesAtMostAShare(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for long on one goroutine")
+	}
 	for beyond, isShed := range map[int]bool{0: true, leastShare: true, leastShare + 1: false} {
 		b, notices := stallInBurst(t, beyond)
 		notices = append(notices, b.seq)
@@ -98,6 +101,9 @@ func TestSheddingAQueueCopiesAtMostAShare(t *testing.T) {
 
 // Covers R420.
 func TestAMemberWhoseQueueStaysWholeIsOvertakenOnlyAtANotice(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for long on one goroutine")
+	}
 	for _, c := range []struct {
 		beyond int
 		next   simloop.Severity

@@ -60,6 +60,9 @@ func (b *besideCrowd) wake(c *simloop.Conn, events int, notices []int64) {
 
 // Covers R420.
 func TestStalledMembersWithEqualFiltersShareTheirWalkOfTheLog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for long on one goroutine")
+	}
 	const members, rounds, events = 64, 24, 1000
 	for _, hasNotices := range []bool{false, true} {
 		b := stalledCrowd(t, 8192, slices.Repeat([]string{"session:s"}, members)...)
@@ -106,6 +109,9 @@ func TestStalledMembersWithDifferentFiltersKeepTheirOwnCounts(t *testing.T) {
 }
 
 func TestStalledMembersLookUpEachBlockOfOtherEventsOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for long on one goroutine")
+	}
 	const members, logEntries = 32, 1 << 16 // postings are built only if many ask for them
 	b := stalledCrowd(t, logEntries, slices.Repeat([]string{"session:s"}, members)...)
 	for range 2 {
