@@ -137,7 +137,8 @@ func TestAFleetWithOnlyRecordsIsKnown(t *testing.T) {
 		n.stop()
 		n = start(t, n.path+"-other", &file{}, time.Hour)
 		for _, s := range all {
-			if s.Revision = 0; !s.Live {
+			s.Revision = 0
+			if !s.Live {
 				_, err := n.file.Log.Records().Swap(t.Context(), s)
 				n.check(err)
 			}

@@ -271,7 +271,8 @@ func (n *node) wantEvents(key, want string) {
 		_, short, _ := strings.Cut(e.Type, ".")
 		got = append(got, strings.TrimSuffix(short+":"+e.Reason, ":"))
 	}
-	if want = strings.TrimSpace("started requested " + want); strings.Join(got, " ") != want {
+	want = strings.TrimSpace("started requested " + want)
+	if strings.Join(got, " ") != want {
 		n.t.Fatalf("%s has the events %q, want %q", key, got, want)
 	}
 }
