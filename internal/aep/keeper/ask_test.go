@@ -156,6 +156,7 @@ func TestAnAllowIsHandedOutOnce(t *testing.T) {
 func TestOnlyTheWriterOfATakeGetsTheAnswer(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.allowed("raced")
+		n.pass(time.Minute) // so that the record has to be read
 		release := make(chan struct{})
 		n.file.afterRead.Store(new(func() { <-release }))
 		slow := n.send("ci", "POST /questions", bodyOf("raced"))

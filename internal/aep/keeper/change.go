@@ -19,16 +19,23 @@ type decision func(r *Record, now time.Time) (changed bool, _ error)
 // change is the only writer of records (KEEPER-1). It returns a record that has been read from
 // the store or written to it, and whether that is the caller's change, whose events it must then
 // publish. After an error, the change may have happened, and the caller's retry finds out.
-func (k *Keeper) change(ctx context.Context, f *hub.Fleet, id string, decide decision) (_ *Record, changed bool, _ error) {
-	for ctx.Err() == nil {
-		r, err := k.read(ctx, f, id)
-		if err != nil {
-			return nil, false, err
+func (k *Keeper) change(ctx context.Context, f *hub.Fleet, id string, decide decision) (_ *Record, changed bool, err error) {
+	// A swap shows whether a guess was right. Only a read can show that nothing is to change.
+	for r := k.guess(f, id); ctx.Err() == nil; r = nil {
+		isGuess := r != nil
+		if !isGuess {
+			if r, err = k.read(ctx, f, id); err != nil {
+				return nil, false, err
+			}
 		}
 		now := time.Now()
 		hasLapsed := k.lapse(r, now)
 		if !hasLapsed {
-			if changed, err := decide(r, now); !changed {
+			switch changed, err := decide(r, now); {
+			case changed:
+			case isGuess:
+				continue
+			default:
 				return r, false, err
 			}
 		}
@@ -46,6 +53,20 @@ func (k *Keeper) change(ctx context.Context, f *hub.Fleet, id string, decide dec
 		k.publishSoon(r)
 	}
 	return nil, false, ctx.Err()
+}
+
+// guess returns a copy of a record that has just changed, or nil. The store may have a later one.
+func (k *Keeper) guess(f *hub.Fleet, id string) *Record {
+	if f.Erased() || k.store.Restoring() {
+		return nil
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	q := k.live[id]
+	if q == nil || q.fleet != f || q.recent == nil || q.recent.revision != q.revision {
+		return nil
+	}
+	return q.recent.clone()
 }
 
 // read returns a record without a State for an unknown key, and for one of an erased fleet.

@@ -20,8 +20,8 @@
 // A question is live in the first two of these states, open and answered. One function reads a
 // record, decides and swaps (change.go). It first applies what has happened by itself: an expiry,
 // a revocation, a restore or a deletion. So no timer has to be punctual, and a difference between
-// clocks can shift an expiry, but cannot split an outcome. Workers call it through ask.go, and
-// people through command.go.
+// clocks can shift an expiry, but cannot split an outcome. Just after a change, it starts from that
+// version, and so saves the read. Workers call it through ask.go, and people through command.go.
 //
 // The events follow from the record (events.go). The relay publishes them in a session of the
 // question's own, so readers see an ordinary question. A second later it notes in the record that

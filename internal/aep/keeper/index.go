@@ -31,6 +31,7 @@ type question struct {
 	isLarge     bool            // a summary does not keep its text
 	approver    *auth.Reference // of an answer that waits
 	done        progress        // also written only under publishing
+	recent      *Record         // while it owes events; see guess
 	unpublished *Record         // see publishSoon
 	waiters     map[*waiter]struct{}
 	timer       *time.Timer
@@ -151,6 +152,10 @@ func (k *Keeper) index(r *Record) {
 	}
 	q.revision = r.revision
 	q.isDeleted = r.Deleted
+	q.recent = nil
+	if r.owesEvents() {
+		q.recent = r.clone()
+	}
 	q.approver = nil
 	if r.Answer != nil {
 		q.approver = r.Answer.Approver

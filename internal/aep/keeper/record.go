@@ -151,6 +151,16 @@ func Voided(s history.Stored, now time.Time) (next history.Stored, changed bool,
 	return next, err == nil, err
 }
 
+// clone returns a copy for a decision to change, as if it had been read.
+func (r *Record) clone() *Record {
+	c := *r
+	c.scrubs = false
+	if r.Answer != nil {
+		c.Answer = new(*r.Answer)
+	}
+	return &c
+}
+
 func (r *Record) isLive() bool { return isLive(r.State) }
 
 func isLive(s State) bool { return s == Open || s == Answered }

@@ -57,6 +57,7 @@ var approvalTrials = []trial{
 			{"withdrawal of an ended question", "|| «!r.isLive()»", "false"},
 		},
 		"internal/aep/keeper/change.go": {
+			{"read after a guess", "case «isGuess»:", "false"},
 			{"boot of a record", "«r.Boot != k.store.Boot()»", "false"},
 			{"expiry of a record", "«!now.Before(r.Expires)»", "false"},
 			{"revoked approver", "«k.hub.Auth.IsRevoked(*r.Answer.Approver)»", "false"},
