@@ -2,7 +2,9 @@ package keptfaults
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -36,8 +38,9 @@ type contest struct {
 
 // taker is a worker that waits for the answer.
 type taker struct {
-	delay time.Duration
-	life  time.Duration // until it is killed
+	delay     time.Duration
+	life      time.Duration // until it is killed
+	isProcess bool
 }
 
 // move is what a person or a withdrawing worker does.
@@ -63,8 +66,9 @@ func newContest(j *journal, key string, random *rand.Rand) *contest {
 		c.first.timeout = time.Second
 	}
 	if random.IntN(3) > 0 { // otherwise an Allow waits for the end of the race
+		areProcesses := random.IntN(12) == 0 // all of a key's, because goroutines would outrun them
 		for range takerCount {
-			t := taker{delay: within(random, moveTime), life: time.Hour}
+			t := taker{delay: within(random, moveTime), life: time.Hour, isProcess: areProcesses}
 			if random.IntN(3) == 0 {
 				t.life = within(random, moveTime)
 			}
@@ -84,7 +88,14 @@ func newContest(j *journal, key string, random *rand.Rand) *contest {
 
 // run asks the question, starts its workers, and returns when all moves are made.
 func (c *contest) run(life context.Context, workers *sync.WaitGroup) {
-	time.Sleep(c.begin)
+	begin := time.After(c.begin)
+	children := make([]*child, len(c.takers))
+	for i, t := range c.takers {
+		if t.isProcess {
+			children[i] = startChild(c.tb)
+		}
+	}
+	<-begin
 	asked := c.askTogether(2)
 	question, ok := c.await(c.first.key, "attention.requested")
 	if !ok {
@@ -93,8 +104,8 @@ func (c *contest) run(life context.Context, workers *sync.WaitGroup) {
 	if c.expires {
 		time.Sleep(time.Until(asked.ExpiresAt) - moveTime/2)
 	}
-	for _, t := range c.takers {
-		workers.Go(func() { c.work(life, t) })
+	for i, t := range c.takers {
+		workers.Go(func() { c.work(life, t, children[i]) })
 	}
 	var moving sync.WaitGroup
 	for _, m := range c.moves {
@@ -139,13 +150,21 @@ func (c *contest) askTogether(count int) reply {
 	return c.ask(c.tb.Context(), c.newCall())
 }
 
-func (c *contest) work(ctx context.Context, t taker) {
+// work makes one call until the taker is killed: in the child, or here if that is nil.
+func (c *contest) work(ctx context.Context, t taker, in *child) {
 	time.Sleep(t.delay)
 	ctx, cancel := context.WithTimeout(ctx, t.life)
 	defer cancel()
 	call := c.newCall()
 	call.wait = 25 * time.Second
-	for c.ask(ctx, call).State == "open" {
+	if in == nil {
+		for c.ask(ctx, call).State == "open" {
+		}
+		return
+	}
+	r, err := in.askUntilKilled(ctx, call, c.allNodes())
+	if !errors.Is(err, io.EOF) {
+		c.note(c.tb.Context(), call.taker, r, err)
 	}
 }
 

@@ -9,8 +9,9 @@
 //   - KEPTFAULTS-3: at most one call gets an Allow.
 //   - KEPTFAULTS-4: a question's events tell its outcome, and a repeat has the same bytes.
 //
-// A worker is a series of requests with one taker. To kill it, a test closes its
-// connection at any moment, which is all that a relay sees of a crash.
+// A worker is a series of requests with one taker. The races kill workers at seeded
+// moments. Some are processes, which get SIGKILL. The others only lose their connections,
+// which costs far less.
 //
 // To repeat a race's plan, pass its seed with -kept.seed.
 //

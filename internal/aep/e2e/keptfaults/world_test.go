@@ -20,7 +20,13 @@ var (
 	seeds   = testrelay.SeedFlag("kept.seed")
 )
 
-func TestMain(m *testing.M) { os.Exit(testrelay.MainWithProgram(m, &current)) }
+func TestMain(m *testing.M) {
+	if os.Getenv(asChild) != "" {
+		fmt.Fprintln(os.Stderr, "the worker ends:", runChild())
+		os.Exit(1)
+	}
+	os.Exit(testrelay.MainWithProgram(m, &current))
+}
 
 // The names of the history's two streams in NATS.
 const (
