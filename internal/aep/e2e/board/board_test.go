@@ -28,6 +28,7 @@ const grants = `grant = [
 	{name = "green", token = "secret-green", fleet = "green", may = ["observe", "publish", "control"]},
 	{name = "wall", token = "secret-wall", fleet = "blue", may = ["observe"]},
 	{name = "guest", token = "secret-guest", fleet = "blue", may = ["observe", "control"], capture = "metadata"},
+	{name = "blind", token = "secret-blind", fleet = "blue", may = ["observe"], capture = "none"},
 	{name = "plus", token = "secret+plus/=", fleet = "blue", may = ["observe"]},
 ]`
 
@@ -219,8 +220,11 @@ func TestBoard(t *testing.T) {
 	run("stopSparesTheNextRun", access)            // R4366
 	run("aRestartEndsTheOldWork", access)          // R4960
 
-	run("aKeptQuestionStandsForItsSession", access, plain, "SLUICE_HISTORY=64MiB") // R5080, R5081, R5083
-	run("stopWithdrawsKeptQuestions", access, "SLUICE_HISTORY=64MiB")              // R5082, R5083
+	run("aKeptQuestionStandsForItsSession", access, plain, "SLUICE_HISTORY=64MiB")  // R5080, R5081, R5083
+	run("stopWithdrawsKeptQuestions", access, "SLUICE_HISTORY=64MiB")               // R5082, R5083
+	run("anUntakenAllowExpires", access, "SLUICE_HISTORY=64MiB")                    // R5083
+	run("aRevokedAllowIsVoid", testrelay.Access(t, grants), "SLUICE_HISTORY=64MiB") // R5083
+	run("aLowCeilingOnlyDeniesKeptQuestions", access, "SLUICE_HISTORY=64MiB")       // R5022, R5083
 
 	run("typedTextStays", access)
 	run("undeliveredInstructionsReturn", access) // R2160

@@ -1,7 +1,7 @@
 // Scenarios for kept questions, which the relay asks in sessions of its own.
 import assert from "node:assert/strict";
 import { connect } from "./agent.mjs";
-import { relay, until } from "./setup.mjs";
+import { relay, tell, until } from "./setup.mjs";
 import { awaitText, button, card, checkAccessible, openBoard, press, row } from "./tab.mjs";
 
 /** @import {Page} from "./tab.mjs" */
@@ -114,4 +114,82 @@ export async function stopWithdrawsKeptQuestions() {
 
 	await ask("job-2", "d", { timeout: 1000 });
 	await awaitText(entryOf(page, "d"), "Timed out without an answer");
+}
+
+/** Waits for the words of an Allow that nobody took, and checks that the page promises nothing else. @param {Page} page @param {string} words */
+async function awaitUnused(page, words) {
+	await awaitText(page.locator("#entries"), words);
+	await until(() => button(page, "Stop").isHidden());
+	await until(async () => !/not taken yet|has taken|taken effect|Waiting/.test(await page.locator("body").innerText()));
+}
+
+/** Reports whether the page's Allow has come before the question's expiry. @param {Page} page @param {string} key @param {number} timeout */
+async function allowAndLetExpire(page, key, timeout) {
+	await ask("job-1", key, { timeout });
+	await button(cardOf(page, key), "Allow").click({ timeout }).catch(() => {}); // the entry tells if it was too late
+	// A closed card leaves by this clock.
+	await page.evaluate(() => {
+		const now = performance.now();
+		performance.now = () => now;
+	});
+	await awaitText(entryOf(page, key), /Expired|Timed out/);
+	return entryOf(page, key).getByText("Expired").isVisible();
+}
+
+export async function anUntakenAllowExpires() {
+	// A busy machine gets more time.
+	for (const timeout of [3000, 10_000, 40_000]) {
+		const key = String(timeout);
+		const page = await openBoard("token=secret-blue&session=job-1");
+		if (!(await allowAndLetExpire(page, key, timeout))) continue;
+		const words = "Expired before a worker took the answer (Allowed by blue)";
+		await awaitText(cardOf(page, key), words);
+		assert.equal(await cardOf(page, key).getAttribute("data-tone"), "warn");
+		await awaitUnused(page, words);
+		assert.equal((await ask("job-1", key)).state, "expired");
+		await page.reload();
+		await awaitUnused(page, words);
+		return;
+	}
+	assert.fail("no Allow has come in time");
+}
+
+export async function aRevokedAllowIsVoid() {
+	const { session } = await ask("job-1", "a");
+	const approver = await openBoard();
+	const page = await openBoard("token=secret-wall&session=job-1");
+	const blind = await openBoard("token=secret-blind&session=job-1");
+	await press(button(cardOf(approver, "a"), "Allow"));
+	await awaitText(entryOf(page, "a"), "Allowed by blue. No worker has taken the answer yet");
+	await awaitText(blind.locator("#entries"), "Answered by blue. No worker has taken the answer yet");
+	tell("revoke");
+	await awaitText(approver, "Your access has ended.");
+	assert.equal((await ask("job-1", "a", { token: "secret-new" })).state, "void");
+	const words = "Voided before a worker took the answer (Allowed by blue)";
+	await awaitUnused(page, words);
+	await awaitUnused(blind, "Voided before a worker took the answer (Answered by blue)");
+	await awaitUnused(await openBoard(`token=secret-guest&session=${session}`), words);
+}
+
+export async function aLowCeilingOnlyDeniesKeptQuestions() {
+	await ask("job-1", "a");
+	const page = await openBoard("token=secret-guest&session=job-1");
+	const open = page.locator(".question:not(.closed):visible");
+	const entries = page.locator("#entries .entry");
+	await press(button(open, "Allow"));
+	await awaitText(open, "needs a higher ceiling");
+	assert.equal((await ask("job-1", "a")).state, "open");
+	await press(button(open, "Deny"));
+	await awaitText(entries.first(), /^Denied by guest$/);
+
+	await ask("job-1", "b");
+	await press(button(cardOf(await openBoard(), "b"), "Allow"));
+	await awaitText(entries.nth(1), "Allowed by blue. No worker has taken the answer yet");
+	assert.equal((await ask("job-1", "b")).state, "answered");
+	await awaitText(entries.nth(1), "Allowed by blue. A worker has taken the answer");
+	assert.doesNotMatch(await page.content(), /Refund [ab]/);
+
+	// A ceiling of none hides the option, so neither answer may read as used.
+	const blind = await openBoard("token=secret-blind&session=job-1");
+	for (const name of ["guest", "blue"]) await awaitText(blind.locator("#entries"), new RegExp(`^Answered by ${name}$`));
 }
