@@ -29,7 +29,7 @@ ci-test-faults:
 	$(MAKE) test-suites SUITES='internal/aep/e2e/%faults internal/test/autobahn'
 
 CI_RACE := engine/% internal/auth internal/auth/signed internal/aep/e2e/access
-CI_RACE += $(addprefix internal/aep/,aepserver control derived entry history history/% hub listing store)
+CI_RACE += $(addprefix internal/aep/,aepserver control derived entry history history/% hub keeper listing store)
 CI_RACE += internal/adapter $(addprefix internal/adapter/,ask codexlink outbox)
 
 ci-race-short: GOFLAGS += -p=3
