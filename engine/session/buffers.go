@@ -83,6 +83,8 @@ type Buffers struct {
 	lastReturned *buffer                   // the last session that returned, while it is held
 	sparse       func(session string) bool // see ExpectSkips; may be nil
 	protected    func(session string) bool // see Protect; may be nil
+	isApart      func(session string) bool // see SetApart; may be nil
+	apart        int                       // how many of the sessions are counted apart
 
 	shards  [Shards]shard
 	holders [Shards]holders // apart from the shards, which every insert writes to
@@ -166,7 +168,7 @@ func (b *Buffers) Put(e *stream.Entry, key Key, millis int64) Outcome {
 // Config returns the bounds. Any goroutine.
 func (b *Buffers) Config() Config { return b.cfg }
 
-// SessionLimit returns how many sessions there are at most. Any goroutine.
+// SessionLimit returns Config.Sessions. Any goroutine.
 func (b *Buffers) SessionLimit() int { return b.cfg.Sessions }
 
 // ByteLimit returns Config.Bytes. Any goroutine.
@@ -218,10 +220,17 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key, millis int64) Outc
 	if b.sparse != nil && b.sparse(name) {
 		s.makeSparse(past, returned)
 	}
-	displaced := returned && !past.expired // only that is a sign of too little room
-	full := b.Sessions() >= b.cfg.Sessions
-	if full {
+	isApart := b.isApart != nil && b.isApart(name)
+	displaced := !isApart && returned && !past.expired // only that is a sign of too little room
+	full := !isApart && b.Sessions()-b.apart >= b.cfg.Sessions
+	list := everySession
+	switch {
+	case full:
 		b.makeRoomLocked(displaced, past.written)
+	case isApart:
+		b.makeRoomApartLocked()
+		b.apart++
+		list = apartSession
 	}
 	if displaced {
 		b.lastReturned = s
@@ -231,7 +240,7 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key, millis int64) Outc
 	b.dropped.forget(name)
 	b.forgetLocked(sh, name)
 	sh.sessions[name] = s
-	sh.lists[everySession].pushBack(s)
+	sh.lists[list].pushBack(s)
 	b.sessions.Add(1)
 	o := b.putLocked(sh, s, e, key, millis)
 	s.created = e.Pos()
@@ -286,9 +295,12 @@ func (b *Buffers) countLocked(before, after size) {
 // refreshLocked makes s the most recently written session. The caller holds
 // sh.mu.
 func (sh *shard) refreshLocked(s *buffer) {
-	if s.links[everySession].listed {
+	switch {
+	case s.links[everySession].listed:
 		sh.lists[everySession].moveToBack(s)
-	} else {
+	case s.links[apartSession].listed:
+		sh.lists[apartSession].moveToBack(s)
+	default:
 		sh.lists[sparedSession].remove(s)
 		sh.lists[everySession].pushBack(s)
 	}

@@ -52,7 +52,8 @@
 //
 // If too many sessions are written in rotation, evicting the least recently written one
 // always evicts the session that is needed next. Config.Gradual avoids that.
-// [Buffers.Protect] names sessions that are evicted last.
+// [Buffers.Protect] names sessions that are evicted last, and [Buffers.SetApart] sessions
+// that evict only each other.
 //
 // # Old sessions
 //
@@ -111,8 +112,9 @@
 //     entry is held, no entry above it has been dropped. Entries that never arrived are
 //     another matter: see Buffers.NoteLoss.
 //   - SESSION-4: the keys of a buffer are exactly those of the entries it holds.
-//   - SESSION-5: at no moment are there more than Config.Sessions sessions, nor a
-//     session with more than Config.EventsPerSession entries.
+//   - SESSION-5: at no moment are there more than Config.Sessions sessions, besides as
+//     many that are counted apart, nor a session with more than Config.EventsPerSession
+//     entries.
 //   - SESSION-6: a session's recency is the Pos of the last entry written to it, so
 //     sessions in different shards can be compared exactly.
 //   - SESSION-7: a block of the index lists every entry in its range of positions that

@@ -89,6 +89,9 @@ func (b *Buffers) dropLocked(sh *shard, s *buffer) {
 func (b *Buffers) removeLocked(sh *shard, s *buffer) {
 	delete(sh.sessions, s.name)
 	b.noteEmptyLocked(s)
+	if s.links[apartSession].listed {
+		b.apart--
+	}
 	for l := range sh.lists {
 		sh.lists[l].remove(s)
 	}

@@ -12,7 +12,7 @@ func (b *Buffers) Idle(beforeMillis int64) (names []string) {
 	for i := range b.shards {
 		sh := &b.shards[i]
 		sh.mu.Lock()
-		for _, list := range [...]int{everySession, sparedSession} {
+		for _, list := range [...]int{everySession, sparedSession, apartSession} {
 			for s := sh.lists[list].first; s != nil && s.millis < beforeMillis; s = s.links[list].next {
 				names = append(names, s.name)
 			}

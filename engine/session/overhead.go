@@ -33,16 +33,16 @@ func (b *Buffers) overheadLocked() int64 {
 
 // TrimOverheadTo evicts sessions and forgets evicted ones until OverheadBytes is at
 // most bytes, as if Config.Sessions had been lowered for a moment. It returns how many
-// sessions it evicted. It never evicts protected sessions, the last remaining session,
-// or sessions for which keep returns true. keep runs under locks and must not use the
-// buffers. Any goroutine.
+// sessions it evicted. Those that are counted apart go first. Of the others, it never
+// evicts protected sessions, the last remaining session, or sessions for which keep
+// returns true. keep runs under locks and must not use the buffers. Any goroutine.
 func (b *Buffers) TrimOverheadTo(bytes int64, keep func(session string) bool) (evicted int) {
 	if b.OverheadBytes() > bytes {
 		b.dropped.forgetEndings() // they only prevent needless gaps
 	}
 	var kept []string
 	evict := func(sh *shard, s *buffer) {
-		if b.protectsLocked(s) || keep(s.name) {
+		if !s.links[apartSession].listed && (b.protectsLocked(s) || keep(s.name)) {
 			sh.lists[everySession].remove(s)
 			sh.lists[sparedSession].insert(s)
 			kept = append(kept, s.name)
@@ -79,6 +79,9 @@ func (b *Buffers) TrimOverheadTo(bytes int64, keep func(session string) bool) (e
 func (b *Buffers) withOldestUnprotected(visit func(*shard, *buffer)) bool {
 	b.evict.Lock()
 	defer b.evict.Unlock()
+	if b.apart > 0 {
+		return b.withOldestLocked(apartSession, visit)
+	}
 	return b.spareLocked() == everySession && b.withOldestLocked(everySession, visit)
 }
 

@@ -2,9 +2,10 @@ package session
 
 // The lists of a shard, each ordered by recency.
 const (
-	everySession   = iota // all sessions but the spared ones, in eviction order (R164)
+	everySession   = iota // all sessions but those of the last two lists, in eviction order (R164)
 	holdingSession        // non-empty sessions, in trimming order (R175)
 	sparedSession         // protected sessions whose turn to be evicted has come (R2258)
+	apartSession          // see Buffers.SetApart
 
 	lists
 )

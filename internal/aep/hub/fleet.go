@@ -90,8 +90,8 @@ func (h *Hub) newFleetLocked(name string, left remains, buffers *session.Buffers
 	f.lines.init()
 	buffers.ExpectSkips(func(session string) bool { return summary.OriginOf(session).SkipsSeq() })
 	f.Summaries = h.Summaries.NewTable(f.shownName(), func(shareBytes int64) { h.warnOfForgottenQuestions(f, shareBytes) })
-	// Kept questions wait for days, and would leave no buffer to the other sessions.
-	buffers.Protect(func(session string) bool { return !aep.IsKeptSession(session) && f.Summaries.IsConnected(session) })
+	buffers.Protect(f.Summaries.IsConnected)
+	buffers.SetApart(aep.IsKeptSession) // thousands of questions would leave no buffer to the other sessions
 	return f
 }
 

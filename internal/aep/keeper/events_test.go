@@ -104,7 +104,7 @@ func TestALiveQuestionKeepsItsRowButNotItsBuffer(t *testing.T) {
 		n.JoinAs("ci", aeptest.StartOf("a", "silent")) // a newer session that is claimed
 		n.Elapse(0)
 		for i := range 10 {
-			n.publish("ci", aeptest.StartOf("a", fmt.Sprint("s", i)))
+			n.open(fmt.Sprint("k", i))
 		}
 		wantEqual(t, "has a buffer", n.Hub.Find("blue").FirstEvent(open.Session) != nil, false)
 		n.pass(25 * time.Hour)
@@ -115,6 +115,38 @@ func TestALiveQuestionKeepsItsRowButNotItsBuffer(t *testing.T) {
 		wantEqual(t, "the silent session's row", n.row(event{Session: "silent"}), "")
 		n.wantEvents("open", "")
 		n.command("ada", allow(open), "accepted")
+	})
+}
+
+// Covers R5023.
+func TestQuestionsAndOtherSessionsDoNotEvictEachOther(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		const limit = 10 // of the rig
+		hasBuffer := func(session string) bool { return n.Hub.Find("blue").FirstEvent(session) != nil }
+		for i := range limit {
+			n.publish("ci", aeptest.StartOf("a", fmt.Sprint("s", i)))
+		}
+		var questions []event
+		for i := range 6 * limit {
+			questions = append(questions, n.open(fmt.Sprint("k", i)))
+		}
+		n.command("ada", allow(questions[0]), "accepted") // its session returns
+		n.want("k0", "allow by ada")
+		n.pass(time.Minute)
+		n.wantEvents("k0", "accepted answered resolved ended")
+		for _, when := range []string{"before a restart", "after a restart"} {
+			for i := range limit {
+				wantEqual(t, fmt.Sprint("the buffer of s", i, " ", when), hasBuffer(fmt.Sprint("s", i)), true)
+			}
+			wantEqual(t, "buffers "+when, n.Hub.Find("blue").Buffers.Sessions(), 2*limit)
+			wantParts(t, n.row(questions[1]), "Refund SECRET euros?", `"connected":true`)
+			n = n.restart(&file{})
+		}
+		for i := range limit {
+			n.publish("ci", aeptest.StartOf("a", fmt.Sprint("later", i)))
+		}
+		wantEqual(t, "the buffer of an old session", hasBuffer("s0"), false)
+		wantEqual(t, "the buffer of a recent question", hasBuffer(questions[len(questions)-1].Session), true)
 	})
 }
 

@@ -132,10 +132,14 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 	// older session. So restore one more session for each such session.
 	held := bounds.Sessions + sort.Search(len(writes), func(i int) bool { return writes[i].At.Batch <= upTo })
 	most := held + derived.RememberedSessions*bounds.Sessions
-	if len(writes) > most || f.Summaries.HasCataloged() || forgotten > 0 {
+	ranks := ranksInKind(writes)
+	firstLeftOut := slices.Index(ranks, most)
+	if firstLeftOut >= 0 || f.Summaries.HasCataloged() || forgotten > 0 {
 		r.forgotten[f] = summary.Place{Batch: forgotten, Index: math.MaxUint32}
-		if len(writes) > 0 {
-			r.forgotten[f] = later(r.forgotten[f], writes[min(len(writes)-1, most)].At)
+		if firstLeftOut >= 0 {
+			r.forgotten[f] = later(r.forgotten[f], writes[firstLeftOut].At)
+		} else if len(writes) > 0 {
+			r.forgotten[f] = later(r.forgotten[f], writes[len(writes)-1].At)
 		}
 	}
 	room := cmp.Or(bounds.Bytes, math.MaxInt64)
@@ -143,11 +147,15 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 		r.shared.join(f)
 	}
 	need := history.Need{Bytes: room}
-	for i, w := range writes[:min(len(writes), most)] {
+	for i, w := range writes {
+		if ranks[i] >= most {
+			continue
+		}
+		isEvicted := ranks[i] >= held
 		extent, _ := f.Summaries.ExtentOf(w.Session)
 		want := &history.Want{Fleet: f.Name, Session: w.Session, Ranges: extent.Ranges}
 		left := bounds.EventsPerSession + 1
-		if i >= held {
+		if isEvicted {
 			left = 1
 		}
 		described, isHeld := f.Summaries.Description(w.Session, everything) // a trim may have taken it
@@ -163,7 +171,7 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 				return false
 			}
 			if e := r.take(f, record, i); e != nil {
-				if i >= held && e.Seq > 0 {
+				if isEvicted && e.Seq > 0 {
 					r.evicted = append(r.evicted, end)
 				}
 				room -= int64(e.SizeBytes)
@@ -180,6 +188,18 @@ func (r *refilling) wantsOf(f *hub.Fleet, upTo uint64) (wants []*history.Want) {
 	}
 	r.needs[f.Name] = need
 	return wants
+}
+
+// ranksInKind numbers the sessions of kept questions apart from the others, as the buffers count them (R5023).
+func ranksInKind(writes []summary.LastWrite) []int {
+	ranks := make([]int, len(writes))
+	counts := map[bool]int{}
+	for i, w := range writes {
+		isKept := aep.IsKeptSession(w.Session)
+		ranks[i] = counts[isKept]
+		counts[isKept]++
+	}
+	return ranks
 }
 
 func later(a, b summary.Place) summary.Place {
