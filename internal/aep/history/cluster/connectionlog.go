@@ -59,6 +59,11 @@ func (l *connectionLog) denied(subject string) {
 	l.warn("NATS refuses a subscription, so storing, delivery or commands may be slow or fail", "subject", subject, 1)
 }
 
+// deniedRecords names no subject, so that one line stands for all. A refused call names them.
+func (l *connectionLog) deniedRecords(bucket string) {
+	l.warn("the NATS user lacks permissions for kept questions, so this node refuses them", "bucket", bucket, 1)
+}
+
 func (l *connectionLog) reported(err error) {
 	l.warn("NATS reported an error", "error", err.Error(), 1)
 }

@@ -125,15 +125,20 @@ func (e *clientEvents) closed(nc *nats.Conn) {
 
 func (e *clientEvents) reported(_ *nats.Conn, _ *nats.Subscription, err error) {
 	subject, isFirst := e.client.noteDenial(err)
-	isAboutBucket := errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), e.conn.cfg.Name+bucketSuffix)
+	isDenied := func(bucket string) bool {
+		return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), bucket)
+	}
+	records := e.conn.cfg.Name + recordsSuffix
 	switch {
 	case isFirst:
 		e.conn.log.denied(subject)
 	case subject != "": // see isAllowedAgain
 	case errors.Is(err, nats.ErrSlowConsumer): // the follower fetches what was dropped
 	case err.Error() == e.lastRefusal: // see recheckPermissions
+	case isDenied("$KV." + records + "."), isDenied(".KV_" + records):
+		e.conn.log.deniedRecords(records)
 	default:
-		if isAboutBucket {
+		if isDenied(e.conn.cfg.Name + bucketSuffix) {
 			e.lastRefusal = err.Error()
 		}
 		e.conn.log.reported(err)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -144,6 +145,29 @@ func TestRecordsNameAMissingPermissionAndNoticeANewOne(t *testing.T) {
 		c.Servers[0].Reload(subject, "unused")
 		r.putRecord("a.1", "data")
 		receive(t, visited)
+	}
+}
+
+// Covers R5004.
+func TestNodeWarnsOnceOfThePermissionsForRecords(t *testing.T) {
+	t.Parallel()
+	denied := strings.ReplaceAll(strings.Join(bucketPermissions, `", "`), bucketSuffix, recordsSuffix)
+	cfg := testConfig(natstest.Start(t, 1, `authorization {users: [{user: u, password: p, permissions: {publish: {deny: ["last", "`+denied+`"]}}}]}`))
+	cfg.User, cfg.Password = "u", "p"
+	lines := make(logLines, 100)
+	cfg.Logger = slog.New(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	r := openRig(t, cfg)
+	r.followRecords()
+	if err := r.conn.client().Publish("last", nil); err != nil { // refusals are reported in order
+		t.Fatal(err)
+	}
+	var text string
+	poll.Until(t, "the last refusal", func() bool {
+		text += lines.String()
+		return strings.Contains(text, `\"last\"`)
+	})
+	if strings.Count(text, recordsSuffix) != 1 || !strings.Contains(text, "kept questions") {
+		t.Fatalf("want one warning about kept questions:\n%s", text)
 	}
 }
 
