@@ -74,6 +74,11 @@ func (a *app) reportDeletion(name string, d sessions.Deletion) error {
 			client.Clean(strings.Join(d.OtherFleets, ", ")))
 	}
 	switch {
+	case d.Kept > 0:
+		_, err := fmt.Fprintf(a.Stdout, "Deleted session %q of fleet %s.\n"+
+			"Kept questions: %d. Any that were live are withdrawn. Their texts are deleted, and \"sluice approvals\" still lists their outcomes.\n%s\n",
+			name, fleet, d.Kept, d.Erasure())
+		return err
 	case d.Found:
 		_, err := fmt.Fprintf(a.Stdout, "Deleted session %q of fleet %s.\n%s\n", name, fleet, d.Erasure())
 		return err

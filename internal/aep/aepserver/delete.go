@@ -81,7 +81,13 @@ func (s *Surface) deleteDurably(w *worker, x *serve.Exchange, d *deletion) {
 		})
 	}
 	err := s.store.Delete(d.fleet, d.session, func(erasure string, err error) {
-		blank := func(context.Context) { answer(erasure, s.keeper.DeleteSession(d.fleet, d.session)) }
+		blank := func(context.Context) {
+			records, err := s.keeper.DeleteSession(d.fleet, d.session)
+			if records > 0 {
+				d.members += fmt.Sprintf(`,"kept_questions":%d`, records)
+			}
+			answer(erasure, err)
+		}
 		switch {
 		case err != nil, !s.keeper.IsEnabled():
 			answer(erasure, err)

@@ -26,8 +26,9 @@ const (
 type chore struct{ fleet, session string }
 
 // DeleteSession blanks the records of which a session is the asking one, or the own. Call it after
-// the session's marker is stored. It blocks.
-func (k *Keeper) DeleteSession(f *hub.Fleet, session string) error {
+// the session's marker is stored. It blocks. The count includes the records that were blank already,
+// because a chore may have been quicker.
+func (k *Keeper) DeleteSession(f *hub.Fleet, session string) (records int, _ error) {
 	return k.eachOfSession(f.Name, session, func(ctx context.Context, id string) error {
 		return k.blank(ctx, f, id, func(r *Record) bool { return r.Session == session || r.OwnSession() == session })
 	})
@@ -49,10 +50,10 @@ func (k *Keeper) blank(ctx context.Context, f *hub.Fleet, id string, isDeleted f
 }
 
 // eachOfSession runs work for the records of a session that still have their texts in the store or
-// the log, and returns one of the errors.
-func (k *Keeper) eachOfSession(fleet, session string, work func(ctx context.Context, id string) error) error {
+// the log. It returns how many records the session has in all, and one of the errors.
+func (k *Keeper) eachOfSession(fleet, session string, work func(ctx context.Context, id string) error) (records int, _ error) {
 	if k.records == nil {
-		return nil
+		return 0, nil
 	}
 	var (
 		running sync.WaitGroup
@@ -60,7 +61,11 @@ func (k *Keeper) eachOfSession(fleet, session string, work func(ctx context.Cont
 		failed  = make(chan error, 1)
 	)
 	visit := func(s history.Stored) bool {
-		if r, err := Decode(s); s.Revision == 0 || (err == nil && r.Deleted && !r.Purge) {
+		if s.Revision == 0 {
+			return true
+		}
+		records++
+		if r, err := Decode(s); err == nil && r.Deleted && !r.Purge {
 			return true
 		}
 		slots <- struct{}{}
@@ -80,7 +85,7 @@ func (k *Keeper) eachOfSession(fleet, session string, work func(ctx context.Cont
 	err := k.visitSession(fleet, session, visit)
 	running.Wait()
 	close(failed)
-	return cmp.Or(unlessAbsent(err), <-failed)
+	return records, cmp.Or(unlessAbsent(err), <-failed)
 }
 
 func (k *Keeper) visitSession(fleet, session string, visit func(history.Stored) bool) error {
@@ -216,9 +221,10 @@ func (k *Keeper) do(c chore) error {
 	if f == nil { // it has been erased since
 		return nil
 	}
-	return k.eachOfSession(c.fleet, c.session, func(ctx context.Context, id string) error {
+	_, err := k.eachOfSession(c.fleet, c.session, func(ctx context.Context, id string) error {
 		return k.blank(ctx, f, id, func(*Record) bool { return false })
 	})
+	return err
 }
 
 // applyAllMarkers also tells the hub of the fleets that have nothing left but records.
