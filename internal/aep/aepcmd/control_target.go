@@ -47,7 +47,7 @@ func (a *app) sendByName(ctx context.Context, cmd *cli.Command, relay *client.Re
 	if errors.Is(err, publish.ErrUnclaimed) || hasNoText {
 		ctx := withSpare(ctx, relay, &o) // for the second attempt
 		defer o.Spare.Close()
-		switch s, findErr := a.findTarget(ctx, cmd, o.Session); {
+		switch s, findErr := a.findTargetOf(ctx, cmd, o); {
 		case hasNoText && findErr != nil: // it says more, such as that the token is refused
 			return r, fmt.Errorf("found no text of the question, so nothing was sent: %w", findErr)
 		case errors.Is(findErr, errNoSession), findErr == nil && s.Name == o.Session && (s.Ended() || hasNoText):
@@ -146,7 +146,7 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	// Only the session's row says whether this is needed, and by then it would take a new connection.
 	owners := client.Start(ctx, func(ctx context.Context) (sessions.AnswersFor, error) { return a.fetchAnswersFor(ctx, cmd) })
 	defer owners.Stop()
-	s, err := a.findTarget(ctx, cmd, o.Session)
+	s, err := a.findTargetOf(ctx, cmd, o)
 	switch {
 	case errors.Is(err, errNoSession), err == nil && s.OpenQuestions == 0:
 		return o, shown, a.offerSessions(ctx, cmd, cmp.Or(s.Name, o.Session), "--"+orderAttention+" is missing")

@@ -22,6 +22,9 @@ const likelyIDBytes = 26
 // errNoSession marks a name that fits no session, or a list that cannot be had.
 var errNoSession = errors.New("no session")
 
+// errNoList marks the second of those.
+var errNoList = fmt.Errorf("%w can be looked up", errNoSession)
+
 // findSession returns the one session that a name means: its ID, a prefix of that,
 // or its project. An ambiguous name is a usage error, after the candidates.
 func (a *app) findSession(ctx context.Context, cmd *cli.Command, name string) (sessions.Session, error) {
@@ -64,7 +67,7 @@ func (a *app) listFor(ctx context.Context, cmd *cli.Command, name string) (sessi
 		list, err = listAll(ctx)
 	}
 	if err != nil {
-		return list, fmt.Errorf("%w can be looked up: %w", errNoSession, err)
+		return list, fmt.Errorf("%w: %w", errNoList, err)
 	}
 	return list, nil
 }

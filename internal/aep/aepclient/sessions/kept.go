@@ -23,3 +23,8 @@ func (s Session) keptNote() string {
 	}
 	return "(kept for " + s.Parent + ")"
 }
+
+// KeptFor returns the sessions of the open kept questions that a session has asked.
+func (l List) KeptFor(asking string) []Session {
+	return l.where(func(s Session) bool { return aep.IsKeptSession(s.Name) && s.Parent == asking && s.OpenQuestions > 0 })
+}
