@@ -66,6 +66,35 @@ func TestRespondFindsAKeptQuestionByItsAskingSession(t *testing.T) {
 	}
 }
 
+func TestAnAskingSessionCountsBeforeAProject(t *testing.T) {
+	r := startKeptRelay(t)
+	r.ask("worker", "a", "One?", time.Hour)
+	const other = `{"session":"other","key":"b","agent":"refunds","taker":"t","attributes":{"sluiceproject":"job"},
+		"data":{"kind":"permission","prompt":"Two?","options":[{"id":"allow"},{"id":"deny"}]}}`
+	response := r.Do(t, "POST", r.Bearing("POST", "/questions", "Bearer worker", other, "Content-Type: application/json"))
+	fixture.WantStatusText(t, "the other question", response, 200, `"open"`)
+	r.answer("job", "--option", "allow")
+	r.wantStates("a:answered b:open")
+
+	r.ask("worker", "c", "Three?", time.Hour)
+	r.answer("c", "--option", "deny") // only a project has this name
+	r.wantStates("a:answered b:open c:denied")
+}
+
+// Covers R5023.
+func TestKeptQuestionsDoNotCountAgainstTheLimitOfSessions(t *testing.T) {
+	r := startKeptRelay(t)
+	r.ask("worker", "a", "One?", time.Hour)
+	const started = `{"aep":"0.1","id":"1","type":"session.started","time":"2026-01-01T00:00:00Z","source":"urn:t","agent":"refunds","session":"job","seq":0}`
+	response := r.Do(t, "POST", r.Bearing("POST", "/events", "Bearer worker", started, "Content-Type: application/json", "AEP-Version: 0.1"))
+	fixture.WantStatusText(t, "the event", response, 202, "")
+	snapshot, err := r.Server.Monitor().Snapshot(t.Context())
+	fixture.NoError(t, err)
+	if got := snapshot.Metrics().Find("sluice_sessions").Value; got != 1 {
+		t.Fatalf("sluice_sessions is %v, want 1", got)
+	}
+}
+
 // Covers R820, R5026.
 func TestDeletingASessionReportsItsKeptQuestions(t *testing.T) {
 	r := startKeptRelay(t)

@@ -22,9 +22,6 @@ const likelyIDBytes = 26
 // errNoSession marks a name that fits no session, or a list that cannot be had.
 var errNoSession = errors.New("no session")
 
-// errNoList marks the second of those.
-var errNoList = fmt.Errorf("%w can be looked up", errNoSession)
-
 // findSession returns the one session that a name means: its ID, a prefix of that,
 // or its project. An ambiguous name is a usage error, after the candidates.
 func (a *app) findSession(ctx context.Context, cmd *cli.Command, name string) (sessions.Session, error) {
@@ -42,6 +39,11 @@ func (a *app) findTarget(ctx context.Context, cmd *cli.Command, name string) (se
 	if err != nil {
 		return sessions.Session{}, err
 	}
+	return a.chooseTarget(cmd, list, name)
+}
+
+// chooseTarget is findTarget for a list from listFor.
+func (a *app) chooseTarget(cmd *cli.Command, list sessions.List, name string) (sessions.Session, error) {
 	found := list.Named(name)
 	if len(found) > 0 && !slices.ContainsFunc(found, func(s sessions.Session) bool { return s.AnswersTo(name) }) {
 		fmt.Fprintf(a.Stderr, "%s: %q is only the start of %q; give the whole ID, unless it is a generated one such as a UUID\n",
@@ -67,7 +69,7 @@ func (a *app) listFor(ctx context.Context, cmd *cli.Command, name string) (sessi
 		list, err = listAll(ctx)
 	}
 	if err != nil {
-		return list, fmt.Errorf("%w: %w", errNoList, err)
+		return list, fmt.Errorf("%w can be looked up: %w", errNoSession, err)
 	}
 	return list, nil
 }
