@@ -10,6 +10,13 @@ func (b *Buffers) SetApart(isApart func(session string) bool) {
 	b.isApart = isApart
 }
 
+// OrdinarySessions returns how many sessions there are besides those that are counted apart. Any goroutine.
+func (b *Buffers) OrdinarySessions() int {
+	b.evict.Lock()
+	defer b.evict.Unlock()
+	return b.Sessions() - b.apart
+}
+
 // makeRoomApartLocked is makeRoomLocked for a session that is counted apart, but does nothing while
 // there is room. The caller holds evict.
 func (b *Buffers) makeRoomApartLocked() {

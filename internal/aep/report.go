@@ -67,6 +67,7 @@ type Usage struct {
 func (r *running) metrics(m *report.Metrics) {
 	u := Usage{Counts: r.Counts(), SessionLimit: r.SessionLimit(), BufferLimit: r.BufferLimit(), Holds: r.Hub().Holds()}
 	_, u.BufferedEvents, u.BufferedBytes = r.Buffered()
+	u.Sessions = r.OrdinarySessions()
 	u.PackedBytes = r.Hub().PackedBytes()
 	u.Places = r.Hub().Places()
 	h := r.history.Load()
@@ -115,7 +116,7 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	m.Gauge("sluice_fleets", "Fleets that are in use, or that the access file names.", u.Places.Taken)
 	m.Gauge("sluice_fleets_limit", "Maximum number of fleets: max_fleets in the access file.", u.Places.Limit)
 	m.Counter("sluice_fleets_refused_total", "Requests refused because their fleet would exceed max_fleets.", u.Places.Refused)
-	m.Gauge("sluice_sessions", "Sessions kept for replay in all fleets.", u.Sessions)
+	m.Gauge("sluice_sessions", "Sessions kept for replay in all fleets, without those of kept questions.", u.Sessions)
 	m.Gauge("sluice_sessions_limit", "Maximum sessions kept for replay: the sum of AEP_MAX_SESSIONS over the fleets in use.", u.SessionLimit)
 	m.Counter("sluice_sessions_evicted_total", "Sessions evicted from replay to make room. This is normal as sessions finish.", c.SessionsEvicted)
 	m.Counter("sluice_sessions_returned_total", "Evicted sessions that were written again. If it grows, raise AEP_MAX_SESSIONS.", c.SessionsReturned)

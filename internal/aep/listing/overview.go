@@ -30,6 +30,14 @@ func (o Overview) SessionLimit() (sessions int) {
 	return sessions
 }
 
+// OrdinarySessions returns how many sessions count against SessionLimit (R5023). Any goroutine.
+func (o Overview) OrdinarySessions() (sessions int) {
+	for _, f := range o.hub.All() {
+		sessions += f.Buffers.OrdinarySessions()
+	}
+	return sessions
+}
+
 // Buffered returns what the session buffers of all fleets hold. Any goroutine.
 func (o Overview) Buffered() (sessions int, events, bytes int64) {
 	for _, f := range o.hub.All() {
