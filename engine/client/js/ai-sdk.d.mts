@@ -62,7 +62,7 @@ export class SluiceTransport<M extends UIMessage = UIMessage> implements ChatTra
 	 * The SDK's own `stop` only keeps one tab from reading.
 	 */
 	stop(): Promise<void>;
-	/** Answers one of the open questions, such as with "allow" or "deny". It rejects if the worker does not accept the answer. */
+	/** Answers one of the open questions, such as with "allow" or "deny". It rejects if the worker does not accept the answer. To allow a question with `fields`, send its `values` with the client's `command`. */
 	answer(question: Event, option: string): Promise<void>;
 
 	// The SDK uses the rest.

@@ -120,3 +120,8 @@ func TestACallCopiesItsArgumentsAtOnce(t *testing.T) {
 func TestAKeptQuestionNeedsOnlyRequests(t *testing.T) {
 	runNode(t, "testdata/kept.mjs")
 }
+
+// Covers R2754, R5100, R5101, R5102, R5103, R5104.
+func TestRunsAndFormsWithJavaScriptsOwnValues(t *testing.T) {
+	runNode(t, "testdata/runs.mjs")
+}

@@ -136,7 +136,7 @@ export async function askKept(session, prompt, options, call) {
 		const [kind, message, reason] = stateErrors.get(state) ?? ["refused", `the question is ${state}`, state];
 		throw new SluiceError(kind, message, reason);
 	}
-	const outcome = outcomeOf(data, { option: answer?.option ?? "", text: answer?.text ?? "" }, by);
+	const outcome = outcomeOf(data, { option: answer?.option ?? "", text: answer?.text ?? "", values: answer?.values }, by);
 	if (outcome instanceof SluiceError) throw outcome;
 	return outcome;
 }

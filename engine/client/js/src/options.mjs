@@ -9,7 +9,9 @@ import { isObject, stringify } from "./values.mjs";
 const known = {
 	connect: ["url", "token", "keepToken", "agent", "commands", "onProblem", "maxPending", "timeout", "heartbeat"],
 	session: ["shared", "epoch", "source", "attributes"],
-	ask: ["options", "text", "from", "addressed", "digestOptional", "capture", "run", "step", "cause", "timeout", "signal", "key", "wait", "repeatable"],
+	ask: ["options", "text", "fields", "labels", "from", "addressed", "digestOptional", "capture", "run", "step", "cause", "timeout", "signal", "key", "wait", "repeatable"],
+	"a field": ["id", "type", "label", "default", "min", "max"],
+	usage: ["model", "inputTokens", "outputTokens", "cost", "currency"],
 	reply: ["id", "join", "attributes"],
 	command: ["question", "id", "attributes", "timeout"],
 	sessions: ["filter", "since", "signal"],
@@ -20,7 +22,7 @@ const known = {
 };
 
 /** A Map or a Promise is none: it would read as an empty object. @param {unknown} value @returns {value is Json} */
-const isRecord = (value) => isObject(value) && Object.prototype.toString.call(value) === "[object Object]";
+export const isRecord = (value) => isObject(value) && Object.prototype.toString.call(value) === "[object Object]";
 
 /** @param {keyof typeof known} call @param {unknown} options */
 export function checkOptions(call, options) {

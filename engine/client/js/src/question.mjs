@@ -3,8 +3,10 @@
 import { digest } from "./digest.mjs";
 import { demand, SluiceError } from "./errors.mjs";
 import { levels } from "./events.mjs";
+import { faultOf, formOf } from "./form.mjs";
+import { isRecord } from "./options.mjs";
 import { deferred, later, onAbort } from "./time.mjs";
-import { bytesOf, isID, isName, isObject, isPositive } from "./values.mjs";
+import { bytesOf, isID, isName, isObject, isPositive, isText } from "./values.mjs";
 
 /** @import * as api from "../client.mjs" */
 /** @import { Entry } from "./entries.mjs" */
@@ -13,6 +15,7 @@ import { bytesOf, isID, isName, isObject, isPositive } from "./values.mjs";
 /** @import { Json } from "./values.mjs" */
 
 /** Why a command is rejected: data.reason, data.detail and the attribute sluicereason. @typedef {[string, string, string?]} Rejection */
+/** A valid answer. @typedef {Pick<api.Answer, "option" | "text" | "values">} Given */
 
 const digestMissing = `the answer has no digest of its question; answer on Sluice's board or with "sluice control respond", ` +
 	"pass the question to a client's command, or ask with digestOptional";
@@ -30,33 +33,47 @@ function excerpt(text) {
 	return `${[...text].slice(0, 65_536).join("")}…`;
 }
 
+/** Returns a question's options with their labels (R5104). @param {string[][]} choices each ID, and its default label @param {unknown} labels */
+function labelled(choices, labels = {}) {
+	demand(isRecord(labels) && Object.values(labels).every(isText), 'labels must be an object of texts, such as { allow: "Pay" }');
+	const stray = Object.keys(labels).find((name) => !choices.some(([id]) => id === name));
+	demand(stray === undefined, `labels names "${stray}", which is no option of the question`);
+	return choices.map(([id, label]) => ({ id, label: Object.hasOwn(labels, id) ? labels[id] : label }));
+}
+
 /** Checks and copies what a question says, and who may answer it. @param {string} prompt @param {api.AskOptions} given */
 export function wordingOf(prompt, given) {
-	const { options = [], text = false, from, addressed = false, digestOptional = false, capture = "full" } = given;
+	const { options = [], text = false, fields, labels, from, addressed = false, digestOptional = false, capture = "full" } = given;
 	demand(isName(prompt) && prompt.trim() !== "", "the prompt must be a text");
 	demand(Array.isArray(options) && options.every(isName) && new Set(options).size === options.length, "options must be distinct, non-empty strings");
 	demand(options.length <= 16, "a question can have at most 16 options");
 	demand(!text || options.length === 0, "a question takes either options or text");
+	demand(fields === undefined || (!text && options.length === 0), "a question with fields takes neither options nor text");
 	demand(from === undefined || (Array.isArray(from) && from.every((name) => isName(name) && !name.includes("*"))), "from must list exact names");
 	demand(!("from" in given) || from?.length, "from names nobody; leave it out to let anybody answer");
 	demand(!addressed || from !== undefined, "an addressed question needs names in from");
 	demand(typeof digestOptional === "boolean", "digestOptional must be true or false");
 	demand(levels.indexOf(capture) > 0, "a question's capture must be metadata, redacted or full");
 	const isPermission = !text && options.length === 0;
-	const choices = isPermission ? [{ id: "allow", label: "Allow" }, { id: "deny", label: "Deny" }] : options.map((id) => ({ id, label: id }));
-	const data = { kind: isPermission ? "permission" : "input", prompt, options: text ? undefined : choices };
+	const choices = labelled(isPermission ? [["allow", "Allow"], ["deny", "Deny"]] : options.map((id) => [id, id]), labels);
+	const form = fields === undefined ? undefined : { kind: "form", ...formOf(fields) };
+	const data = { kind: isPermission ? "permission" : "input", prompt, ...form, options: text ? undefined : choices };
 	return { data, from: [...from ?? []], capture };
 }
 
 /**
  * Returns what ask makes of a valid answer.
- * @param {{options?: {id: string}[]}} data the question's @param {{option: string, text: string}} answer @param {string} by @returns {api.Answer | SluiceError}
+ * @param {{options?: {id: string}[], fields?: api.Field[]}} data the question's @param {Given} answer @param {string} by @returns {api.Answer | SluiceError}
  */
-export function outcomeOf(data, { option, text }, by) {
+export function outcomeOf(data, { option, text, values }, by) {
 	// In a conflict, readers offer only "deny", even if the question does not (R2506).
 	const isStop = option === "deny" && !data.options?.some(({ id }) => id === "deny");
 	if (isStop) return new SluiceError("cancelled", `the question was refused by ${by || "somebody"}`);
-	return { allowed: option === "allow", option, text, by };
+	const answer = { allowed: option === "allow", option, text, by };
+	if (!answer.allowed || !data.fields) return answer;
+	// A kept question's values have been checked only by the relay.
+	const fault = faultOf(data.fields, values);
+	return fault ? new SluiceError("refused", `the relay's answer does not fit the question: ${fault}`, "invalid") : { ...answer, values };
 }
 
 export class Question {
@@ -152,7 +169,7 @@ export class Question {
 		this.dismiss(new SluiceError("cancelled", `the question was withdrawn: ${why}`), command);
 	}
 
-	/** Returns the answer in a command, or why it does not count. @param {Json} command @param {string} by @returns {{option: string, text: string} | Rejection} */
+	/** Returns the answer in a command, or why it does not count. @param {Json} command @param {string} by @returns {Given | Rejection} */
 	read(command, by) {
 		const { answer } = command.data ?? {};
 		if (this.from.length > 0 && !this.from.includes(by)) return ["unauthorized", `only ${this.from.join(", ")} may answer this question`, "not-asked"];
@@ -165,7 +182,13 @@ export class Question {
 		// A forged text must not keep a person from refusing (R2541).
 		const mismatch = option === "deny" && !hasValues ? undefined : this.#checkDigests(command.data ?? {});
 		if (mismatch) return mismatch;
-		return hasValues ? ["invalid", "this question takes no values"] : this.#interpret(option, text.trim());
+		const { fields } = this.data;
+		if (hasValues && !fields) return ["invalid", "this question takes no values"];
+		const given = this.#interpret(hasValues ? option || "allow" : option, text.trim());
+		if (Array.isArray(given) || !fields) return given;
+		if (given.option !== "allow") return hasValues ? ["invalid", "a Deny takes no values"] : given;
+		const fault = faultOf(fields, values);
+		return fault ? ["invalid", fault] : { ...given, values };
 	}
 
 	/** @param {Json} data an answer's @returns {Rejection | undefined} */
@@ -180,7 +203,7 @@ export class Question {
 		return ["invalid", "the answer is not for the question that the agent asked", "question-differs"];
 	}
 
-	/** @param {string} option @param {string} text @returns {{option: string, text: string} | Rejection} */
+	/** @param {string} option @param {string} text @returns {Given | Rejection} */
 	#interpret(option, text) {
 		const offered = this.data.options?.map(({ id }) => id) ?? ["deny"];
 		const named = offered.find((id) => id === text) ?? offered.find((id) => id.toLowerCase() === text.toLowerCase());
@@ -188,18 +211,18 @@ export class Question {
 		// The text may be a condition, which nothing would enforce (R4965).
 		if (option === "allow" && text !== "") return ["invalid", "an Allow takes no text; allow without one, or deny and say what to change"];
 		if (option === "deny" || offered.includes(option)) return { option, text };
-		if (option === "" && text !== "" && this.data.kind === "permission") return { option: "deny", text };
+		if (option === "" && text !== "" && this.data.kind !== "input") return { option: "deny", text };
 		if (option === "" && text !== "" && !this.data.options) return { option, text };
 		return ["invalid", this.data.options ? "answer with one of the question's options" : "answer with text"];
 	}
 
-	/** @param {{option: string, text: string}} answer @param {string} by @param {Json} command */
-	apply({ option, text }, by, command) {
+	/** @param {Given} answer @param {string} by @param {Json} command */
+	apply({ option, text, values }, by, command) {
 		const link = { cause: command.id, sluiceby: by || undefined };
-		const answer = { option: option || undefined, text: excerpt(text) || undefined };
+		const answer = { option: option || undefined, text: excerpt(text) || undefined, values };
 		this.#note("attention.answered", { answer, by: by || String(command.agent).slice(0, 256), via: "control" }, { capture: this.capture, ...link });
 		this.#resolve("answered", link);
-		const outcome = outcomeOf(this.data, { option, text }, by);
+		const outcome = outcomeOf(this.data, { option, text, values }, by);
 		if (outcome instanceof SluiceError) return this.fail(outcome);
 		this.#close();
 		this.#result.resolve(outcome);

@@ -1,4 +1,4 @@
-// One session's events, questions and replies (R2753).
+// One session's events, runs, questions and replies (R2753).
 
 import { entryOf } from "./entries.mjs";
 import { demand } from "./errors.mjs";
@@ -6,6 +6,7 @@ import { envelope, pieceType } from "./events.mjs";
 import { askKept, withdrawKept } from "./kept.mjs";
 import { checkOptions } from "./options.mjs";
 import { Question } from "./question.mjs";
+import { Run } from "./run.mjs";
 import { isName } from "./values.mjs";
 import { maxPieceBytes, Writer } from "./writer.mjs";
 
@@ -14,12 +15,14 @@ import { maxPieceBytes, Writer } from "./writer.mjs";
 /** @import { Publisher } from "./publisher.mjs" */
 /** @import { Json } from "./values.mjs" */
 
-/** One turn of a session in this client. It numbers the events, and holds the open questions and writers. */
+/** One turn of a session in this client. It numbers the events, and holds the open runs, questions and writers. */
 export class Session {
 	/** @type {Map<string, Question>} by ID */
 	questions = new Map();
 	/** @type {Set<Writer>} */
 	writers = new Set();
+	/** @type {Set<Run>} */
+	runs = new Set();
 	/** @type {Json} of all its events */
 	attributes = {};
 	/** @type {"open" | "ended" | "released"} Only an open one keeps its claim. The program may open an ended one again. */
@@ -41,7 +44,7 @@ export class Session {
 		this.source = `${publisher.relay.source}/session/${encodeURIComponent(name)}`;
 		/** @type {api.Session} */
 		this.handle = Object.freeze({
-			name, emit: this.emit.bind(this), ask: this.ask.bind(this), reply: this.reply.bind(this), release: this.release.bind(this),
+			name, emit: this.emit.bind(this), run: this.run.bind(this), ask: this.ask.bind(this), reply: this.reply.bind(this), release: this.release.bind(this),
 			withdraw: (/** @type {string} */ key) => publisher.track(undefined, (call) => withdrawKept(this, key, call)),
 		});
 	}
@@ -81,6 +84,13 @@ export class Session {
 
 	/** @param {string} type @param {object} [data] @param {api.Attributes} [attributes] */
 	emit(type, data, attributes = {}) {
+		const id = this.queue(type, data, attributes);
+		this.publisher.checkUsage(type, data);
+		return id;
+	}
+
+	/** Publishes an event of the program, if the queue has room. @param {string} type @param {object | undefined} data @param {api.Attributes} attributes */
+	queue(type, data, attributes) {
 		const { sessions } = this.publisher;
 		const borrowed = this.epoch === undefined ? this.sent : undefined;
 		let entry = this.#draft(type, data, attributes, borrowed);
@@ -92,6 +102,14 @@ export class Session {
 		this.#commit(entry, borrowed);
 		if (type === "session.ended") sessions.end(this);
 		return entry.id;
+	}
+
+	/** @template T @param {string} prompt @param {(run: api.Run) => T} work @returns {Promise<Awaited<T>>} */
+	async run(prompt, work) {
+		demand(typeof prompt === "string" && typeof work === "function", "run takes a prompt, which may be empty, and a function");
+		demand(this.state !== "released", "the session is released: call session() again");
+		const latest = this.publisher.sessions.get(this.name) ?? this; // it gets the Stop
+		return await (latest === this ? new Run(this).perform(prompt, work) : latest.run(prompt, work));
 	}
 
 	/** @param {string} prompt @param {api.AskOptions} [options] @returns {Promise<api.Answer>} */
@@ -151,7 +169,7 @@ export class Session {
 		if (isName(run) && /^run\.(finished|failed|cancelled)$/.test(type)) this.withdraw("its run has ended", run);
 	}
 
-	/** Aborts the open replies and withdraws the open questions. @param {string} why @param {string} [run] limits it to those of one run */
+	/** Aborts the open replies, withdraws the open questions and cancels the runs. @param {string} why @param {string} [run] limits it to the replies and questions of one run */
 	withdraw(why, run) {
 		for (const writer of this.writers) {
 			if (run === undefined || writer.attributes.run === run) writer.abort(why);
@@ -159,11 +177,17 @@ export class Session {
 		for (const question of this.questions.values()) {
 			if (run === undefined || question.origin.run === run) question.withdraw(why);
 		}
+		if (run !== undefined) return;
+		for (const each of this.runs) each.abandon(why);
 	}
 
-	/** Returns the questions that a control.cancel withdraws (R3401). @param {Json} command */
+	/** Returns the questions and runs that a control.cancel ends (R3401, R5100). @param {Json} command */
 	stoppedBy({ run, data }) {
 		const isForOneRun = data?.scope === "run" && isName(run);
-		return [...this.questions.values()].filter(({ origin }) => !isForOneRun || origin.run === undefined || origin.run === run);
+		const isMeant = (/** @type {string | undefined} */ id) => !isForOneRun || id === undefined || id === run;
+		return {
+			questions: [...this.questions.values()].filter(({ origin }) => isMeant(origin.run)),
+			runs: [...this.runs].filter(({ id }) => isMeant(id)),
+		};
 	}
 }

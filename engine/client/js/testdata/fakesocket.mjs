@@ -3,12 +3,16 @@
 /** @type {any[]} the events and releases */
 export const sent = [];
 
+/** Passes a message to the latest socket. @type {(text: string) => void} */
+export let receive;
+
 class FakeSocket {
 	onopen = () => {};
 	/** @type {((message: {data: string}) => void) | undefined} */
 	onmessage;
 
 	constructor() {
+		receive = (data) => this.onmessage?.({ data });
 		setImmediate(() => this.onopen());
 	}
 

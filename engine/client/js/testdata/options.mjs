@@ -34,6 +34,7 @@ const calls = [
 	["client", "Options", (options) => connect({ ...options, url, token: "t" })],
 	["client", "SessionOptions", (options) => sluice.session("s", options)],
 	["client", "AskOptions", (options) => sluice.session("s").ask("Deploy?", { ...options, signal })],
+	["client", "Field", (field) => sluice.session("s").ask("Deploy?", { fields: [field] })],
 	["client", "ReplyOptions", (options) => sluice.session("s").reply({ ...options, join: -1 })],
 	["client", "CommandOptions", (options) => sluice.command("", "control.pause", {}, options)],
 	["client", "SessionsOptions", (options) => sluice.sessions({ ...options, since: "" })],

@@ -1,12 +1,13 @@
 // Lets the suite drive the JavaScript client, in Node or Bun. Each line of standard
 // input is a request, which runs concurrently and gets one line in reply.
 
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, Replies, SluiceError } from "../../../../engine/client/js/client.mjs";
 
-/** @import {Client, Command, Item, Session, Update, Writer} from "../../../../engine/client/js/client.mjs" */
+/** @import {Client, Command, Item, Run, Session, Update, Writer} from "../../../../engine/client/js/client.mjs" */
 
 /** @type {Client} */
 let client;
@@ -60,6 +61,78 @@ async function* sourceOf(pieces, fail) {
 	if (fail) throw new Error(fail);
 }
 
+/** @param {Session | Run} target @param {any} request */
+function emit(target, { type, data, attributes, count, first = 0 }) {
+	if (count === undefined) return target.emit(type, data, attributes);
+	let id;
+	for (let done = 0; done < count; done++) {
+		try {
+			id = target.emit(type, { ...data, i: first + done }, attributes);
+		} catch (error) {
+			throw Object.assign(/** @type {Error} */ (error), { done });
+		}
+	}
+	return id;
+}
+
+/** @param {Session | Run} target @param {any} request */
+function ask(target, { n, prompt, options, text, fields, labels, from, addressed, digest_optional: digestOptional, capture, timeout, run, step, cause, key, wait, repeatable }) {
+	const withdrawal = new AbortController();
+	questions.set(n, withdrawal);
+	const given = { ...(from !== undefined && { from }), ...(key !== undefined && { key }), signal: withdrawal.signal };
+	return target.ask(prompt, { options, text, fields, labels, addressed, digestOptional, capture, timeout, run, step, cause, wait, repeatable, ...given }).finally(() => questions.delete(n));
+}
+
+/** What a run's work can do. @type {Record<string, (run: Run, step: any) => unknown>} */
+const steps = {
+	emit,
+	ask,
+	usage: (run, { usage: { input_tokens: inputTokens, output_tokens: outputTokens, ...others } }) => run.usage({ inputTokens, outputTokens, ...others }),
+	reply(run, { pieces }) {
+		const writer = run.reply();
+		for (const piece of pieces ?? []) writer.write(piece);
+		return writer.id;
+	},
+	async wait({ signal }) {
+		if (!signal.aborted) await once(signal, "abort");
+	},
+	fail(_, { fail }) {
+		throw new Error(fail);
+	},
+};
+
+/** @param {Run} run @param {any[]} given */
+async function work(run, given) {
+	const results = [];
+	for (const step of given) {
+		try {
+			results.push((await steps[step.op](run, step)) ?? null);
+		} catch (error) {
+			if (!step.swallow) throw error;
+			results.push({ error: describe(error) });
+		}
+	}
+	return { id: run.id, steps: results };
+}
+
+/** @param {Session} session @param {number} events */
+function shortRun(session, events) {
+	return session.run("p", (run) => {
+		for (let i = 0; i < events; i++) run.emit("tool.completed", { i });
+		run.usage({ model: "m", inputTokens: 10, outputTokens: 2, cost: 0.5, currency: "USD" });
+	});
+}
+
+/** Emits the events of shortRun. @param {Session} session @param {number} events */
+function shortRunByHand(session, events) {
+	const run = crypto.randomUUID();
+	session.emit("run.started", { trigger: "user", prompt: "p" }, { run });
+	for (let i = 0; i < events; i++) session.emit("tool.completed", { i }, { run });
+	const usage = { "gen_ai.request.model": "m", "gen_ai.usage.input_tokens": 10, "gen_ai.usage.output_tokens": 2, cost: { total: 0.5, currency: "USD" } };
+	session.emit("x.sluice.usage.reported", usage, { run, capture: "metadata" });
+	session.emit("run.finished", {}, { run });
+}
+
 /** @type {Record<string, (request: any) => unknown>} */
 const operations = {
 	connect({ url, token, token_from, agent, max_pending, timeout, heartbeat, async_problems, commands = [] }) {
@@ -75,18 +148,12 @@ const operations = {
 		if (request.as) handles.set(request.as, session);
 	},
 	release: (request) => sessionOf(request).release(),
-	emit({ type, data, attributes, count, first = 0, ...request }) {
+	emit: (request) => emit(sessionOf(request), request),
+	run: (request) => sessionOf(request).run(request.prompt ?? "", (run) => work(run, request.steps ?? [])),
+	async runs({ count, events, by_hand: isByHand, ...request }) {
 		const session = sessionOf(request);
-		if (count === undefined) return session.emit(type, data, attributes);
-		let id;
-		for (let done = 0; done < count; done++) {
-			try {
-				id = session.emit(type, { ...data, i: first + done }, attributes);
-			} catch (error) {
-				throw Object.assign(/** @type {Error} */ (error), { done });
-			}
-		}
-		return id;
+		const perform = isByHand ? shortRunByHand : shortRun;
+		for (let done = 0; done < count; done++) await perform(session, events);
 	},
 	reply({ id, join, attributes, ...request }) {
 		const writer = sessionOf(request).reply({ id, join, attributes });
@@ -109,12 +176,7 @@ const operations = {
 		isClosed = true;
 		return client.close();
 	},
-	ask({ n, prompt, options, text, from, addressed, digest_optional: digestOptional, capture, timeout, run, step, cause, key, wait, repeatable, ...request }) {
-		const withdrawal = new AbortController();
-		questions.set(n, withdrawal);
-		const given = { ...(from !== undefined && { from }), ...(key !== undefined && { key }), signal: withdrawal.signal };
-		return sessionOf(request).ask(prompt, { options, text, addressed, digestOptional, capture, timeout, run, step, cause, wait, repeatable, ...given }).finally(() => questions.delete(n));
-	},
+	ask: (request) => ask(sessionOf(request), request),
 	withdraw: ({ key, ...request }) => sessionOf(request).withdraw(key),
 	abort: ({ target }) => questions.get(target)?.abort(),
 	command: ({ session, type, data, question, id, attributes, timeout }) => client.command(session, type, data, { question, id, attributes, timeout }),
