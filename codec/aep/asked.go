@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/exactjson"
+	"github.com/sluice-relay/sluice/codec/form"
 )
 
 // The errors of [Asked.Check] that have an AttrReason; see [RejectionOf].
@@ -57,6 +58,8 @@ const (
 type Asked struct {
 	Kind    string   // data.kind
 	Options []string // the IDs of data.options; without any, all but a form take free text
+	// Form makes the question a permission whose Allow has values. It is nil for other forms.
+	Form form.Fields
 	// Refusal is the option that counts whatever its sender saw (R2541), or "". It need
 	// not be among Options, because readers offer "deny" for any question in conflict.
 	Refusal        string
@@ -91,7 +94,8 @@ func (q *Asked) Published(event []byte) {
 }
 
 // Check returns the answer in a control.attention.respond, or why it does not count. A text
-// that names an option comes back as that option. The caller checks a form's answer against its fields.
+// that names an option comes back as that option. So do the values for a Form, as "allow".
+// The caller checks the answer to any other form against its fields.
 //
 // The sender is the grant that the relay has named, or "". The ceiling is the sender's, if the
 // caller knows it. The one that the command states applies too. The command is borrowed until return.
@@ -126,6 +130,9 @@ func (q *Asked) Check(command []byte, sender string, ceiling Ceiling) (Answer, e
 	isWithheld := q.isAbove(stated) || q.isAbove(ceiling)
 	if err := q.checkShown(sent.Data.Digests, isWithheld); err != nil {
 		return Answer{}, err
+	}
+	if q.Form != nil {
+		return q.checkForm(a)
 	}
 	if q.Kind == "form" {
 		return a, nil
@@ -198,7 +205,7 @@ func (q *Asked) interpret(a Answer) Answer {
 	if a.Option != "" || a.Text == "" {
 		return a
 	}
-	isPermission := q.Kind == "permission" && slices.Contains(q.Options, optionAllow)
+	isPermission := q.Form != nil || (q.Kind == "permission" && slices.Contains(q.Options, optionAllow))
 	names := q.Options
 	switch {
 	case isPermission: // no text selects a wider grant
@@ -238,4 +245,26 @@ func (q *Asked) checkFit(a Answer) error {
 		return errors.New("answer with text")
 	}
 	return nil
+}
+
+// checkForm returns an Allow with fitting values, or a Deny without any (R5091).
+func (q *Asked) checkForm(a Answer) (Answer, error) {
+	if a.Option == "" && (len(a.Values) > 0 || a.Text == "") {
+		a.Option = optionAllow
+	}
+	a = q.interpret(a)
+	switch {
+	case a.Option == optionDeny && len(a.Values) > 0:
+		return Answer{}, errors.New("a Deny takes no values")
+	case a.Option == optionDeny:
+		return a, nil
+	case a.Option != optionAllow:
+		return Answer{}, errors.New("answer with values for the fields, or with the option deny")
+	case a.Text != "":
+		return Answer{}, ErrAllowWithText
+	}
+	if err := q.Form.Check(a.Values); err != nil {
+		return Answer{}, err
+	}
+	return a, nil
 }
