@@ -1,6 +1,9 @@
 package aep
 
-import "time"
+import (
+	"encoding/json/jsontext"
+	"time"
+)
 
 // ApprovalStates are the states of a kept question's record. The first two are live.
 var ApprovalStates = []string{"open", "answered", "taken", "denied", "expired", "withdrawn", "void"}
@@ -23,10 +26,11 @@ type Approval struct {
 	Agent           string `json:"agent"`
 	State           string `json:"state"`
 
-	Prompt string `json:"prompt,omitempty"`
-	Option string `json:"option,omitempty"`
-	Text   string `json:"text,omitempty"`
-	By     string `json:"by,omitempty"`
+	Prompt string         `json:"prompt,omitempty"`
+	Option string         `json:"option,omitempty"`
+	Text   string         `json:"text,omitempty"`
+	Values jsontext.Value `json:"values,omitzero"` // of a form's Allow; an object
+	By     string         `json:"by,omitempty"`
 
 	AskedAt    time.Time `json:"asked_at"`
 	AnsweredAt time.Time `json:"answered_at,omitzero"`

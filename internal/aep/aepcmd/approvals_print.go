@@ -31,12 +31,12 @@ func approvalsAsJSON(out io.Writer) func([]aep.Approval) error {
 
 func approvalsAsCSV(out io.Writer) func([]aep.Approval) error {
 	rows := [][]string{{
-		"fleet", "session", "key", "agent", "state", "prompt", "option", "text", "by", "asked_at", "answered_at", "taken_at", "expires_at",
+		"fleet", "session", "key", "agent", "state", "prompt", "option", "text", "values", "by", "asked_at", "answered_at", "taken_at", "expires_at",
 	}}
 	return func(page []aep.Approval) error {
 		for _, q := range page {
 			var row []string
-			for _, text := range []string{q.Fleet, q.Session, q.Key, q.Agent, q.State, q.Prompt, q.Option, q.Text, q.By} {
+			for _, text := range []string{q.Fleet, q.Session, q.Key, q.Agent, q.State, q.Prompt, q.Option, q.Text, string(q.Values), q.By} {
 				row = append(row, tabular.CSVCell(render.Escape(text)))
 			}
 			for _, at := range []time.Time{q.AskedAt, q.AnsweredAt, q.TakenAt, q.ExpiresAt} {
@@ -50,7 +50,7 @@ func approvalsAsCSV(out io.Writer) func([]aep.Approval) error {
 	}
 }
 
-// approvalsAsTable puts the question and the answer's text on lines of their own, where they
+// approvalsAsTable puts the question and the answer's text and values on lines of their own, where they
 // can be long, and cannot pass for a column.
 func approvalsAsTable(out io.Writer) func([]aep.Approval) error {
 	head := []string{"STATE", "ASKED", "ANSWERED", "TAKEN", "BY", "ANSWER", "SESSION", "KEY"}
@@ -76,6 +76,7 @@ func approvalsAsTable(out io.Writer) func([]aep.Approval) error {
 			}
 			text.WriteString(approvalDetail("question", q.Prompt))
 			text.WriteString(approvalDetail("answer", q.Text))
+			text.WriteString(approvalDetail("values", string(q.Values)))
 		}
 		_, err := io.WriteString(out, text.String())
 		return err

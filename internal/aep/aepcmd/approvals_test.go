@@ -178,7 +178,7 @@ func TestApprovalsKeepTextAsText(t *testing.T) {
 	rows, err := csv.NewReader(strings.NewReader(r.run("ada", "approvals", "--csv"))).ReadAll()
 	fixture.NoError(t, err)
 	row := rows[1]
-	if row[2] != "'+1" || !strings.HasPrefix(row[5], "'=cmd()") || !strings.HasSuffix(row[5], ";'@x") || row[7] != "'-2+3" || row[8] != "ada" {
+	if row[2] != "'+1" || !strings.HasPrefix(row[5], "'=cmd()") || !strings.HasSuffix(row[5], ";'@x") || row[7] != "'-2+3" || row[9] != "ada" {
 		t.Errorf("the CSV has %q", row)
 	}
 }

@@ -2,6 +2,7 @@ package keeper
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"net/netip"
 	"slices"
 	"time"
@@ -32,11 +33,12 @@ func (r Result) JSON() []byte { return encode(r) }
 
 // given is an answer as workers and readers get it.
 type given struct {
-	Option string `json:"option,omitzero"`
-	Text   string `json:"text,omitzero"`
+	Option string         `json:"option,omitzero"`
+	Text   string         `json:"text,omitzero"`
+	Values jsontext.Value `json:"values,omitzero"`
 }
 
-func (a *Answer) given() *given { return &given{a.Option, a.Text} }
+func (a *Answer) given() *given { return &given{a.Option, a.Text, a.Values} }
 
 // RateError refuses a new question for a while.
 type RateError struct{ hub.Denial }
@@ -117,7 +119,7 @@ func (k *Keeper) admit(ctx context.Context, g *auth.Grant, f *hub.Fleet, client 
 	case d.Failed != 0:
 		return refuse(ErrForbidden, "%s", d.Reason)
 	}
-	if err := k.beginOpening(ctx, f, int64(len(probe.Text())+rowBytes+answerRoomBytes)); err != nil {
+	if err := k.beginOpening(ctx, f, int64(len(probe.Text())+rowBytes)+r.answerRoom()); err != nil {
 		return err
 	}
 	hub.CountPublished(g, probe)

@@ -17,6 +17,7 @@ import (
 const (
 	typeRespond = "control.attention.respond"
 	typeCancel  = "control.cancel"
+	optionAllow = "allow"
 	optionDeny  = "deny"
 
 	maxAnswerBytes    = 8 << 10 // of an answer's text
@@ -155,7 +156,7 @@ func (r *Record) respond(g *auth.Grant, command *aep.Event, a Answer) error {
 	if err != nil {
 		return err
 	}
-	if checked.Option != optionDeny && r.isAbove(g.Capture) { // the digest may be guessed, or another reader's
+	if checked.Option != optionDeny && hides(g.Capture, r.Capture) { // the digest may be guessed, or another reader's
 		return aep.ErrTextWithheld
 	}
 	a.Option, a.Text = checked.Option, checked.Text
@@ -164,6 +165,13 @@ func (r *Record) respond(g *auth.Grant, command *aep.Event, a Answer) error {
 			return fmt.Errorf("the answer to a kept question has at most %d bytes (fixed limit)", maxAnswerBytes)
 		}
 		a.Text = strings.ToValidUTF8(a.Text[:maxAnswerBytes], "") + "…"
+	}
+	if len(checked.Values) > 0 {
+		a.Values = encode(checked.Values)
+		// That bounds a number's digits, and leaves it one reading.
+		if err := a.Values.Canonicalize(); err != nil {
+			return err
+		}
 	}
 	a.Seq = r.takeSeqs(2)
 	r.Answer = &a
@@ -174,10 +182,10 @@ func (r *Record) respond(g *auth.Grant, command *aep.Event, a Answer) error {
 	return nil
 }
 
-// isAbove reports whether a ceiling hides the question's text.
-func (r *Record) isAbove(ceiling aep.Ceiling) bool {
+// hides reports whether a ceiling is below a capture level.
+func hides(ceiling aep.Ceiling, capture string) bool {
 	limit, isSet := ceiling.Level()
-	level, _ := aep.ParseLevel(r.Capture)
+	level, _ := aep.ParseLevel(capture)
 	return isSet && limit < level
 }
 

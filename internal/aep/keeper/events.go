@@ -113,7 +113,7 @@ func (a *Act) accepted() event {
 
 func (r *Record) answered() event {
 	a, capture := r.Answer, r.Capture
-	if a.Text != "" && capture == "redacted" { // nobody has redacted that text
+	if (a.Text != "" || a.Values != nil) && capture == "redacted" { // nobody has redacted what a person types
 		capture = "full"
 	}
 	return event{

@@ -144,7 +144,7 @@ func (p *pager) addIfSelected(s history.Stored) error {
 		return err
 	}
 	p.page.Questions = append(p.page.Questions, a)
-	p.textBytes += len(a.Session) + len(a.Key) + len(a.Agent) + len(a.Prompt) + len(a.Option) + len(a.Text) + len(a.By)
+	p.textBytes += len(a.Session) + len(a.Key) + len(a.Agent) + len(a.Prompt) + len(a.Option) + len(a.Text) + len(a.Values) + len(a.By)
 	return nil
 }
 
@@ -153,12 +153,16 @@ func (r *Record) showAnswer(g *auth.Grant, a *aep.Approval) error {
 	if r.Answer == nil {
 		return nil
 	}
-	answer, err := r.eventFor(g, r.answered())
+	answered := r.answered()
+	answer, err := r.eventFor(g, answered)
 	if answer == nil {
 		return err
 	}
 	a.Option = answer.DataString("answer", "option")
 	a.Text = answer.DataString("answer", "text")
+	if !hides(g.Capture, answered.Capture) {
+		a.Values = r.Answer.Values
+	}
 	a.By = r.Answer.By
 	a.AnsweredAt = r.Answer.At
 	return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/form"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -37,6 +38,7 @@ const (
 	// rowBytes is about what a store needs for a record besides its data.
 	rowBytes = 256
 	// answerRoomBytes is charged for an open question, so that the budget refuses no answer.
+	// See [Record.answerRoom] for a form.
 	answerRoomBytes = maxAnswerBytes + 2<<10
 )
 
@@ -97,6 +99,7 @@ type Answer struct {
 	Act
 	Option   string          `json:"option,omitzero"`
 	Text     string          `json:"text,omitzero"`
+	Values   jsontext.Value  `json:"values,omitzero"`   // of a form's Allow; an object
 	Approver *auth.Reference `json:"approver,omitzero"` // while the answer waits for its taker
 }
 
@@ -131,12 +134,29 @@ func (r *Record) stored(until time.Time) (history.Stored, error) {
 	data, err := json.Marshal(r, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
 	charge := int64(len(data) + rowBytes)
 	if r.State == Open {
-		charge += answerRoomBytes
+		charge += r.answerRoom()
 	}
 	return history.Stored{
 		Fleet: r.Fleet, ID: r.ID, Revision: r.revision, Era: r.era,
 		Live: r.isLive() || r.owesEvents(), Charge: charge, Until: until, Scrub: r.scrubs, Data: data,
 	}, err
+}
+
+// answerRoom returns how much the record may grow by its answer.
+func (r *Record) answerRoom() int64 {
+	const scalarBytes = 32 // a number or a boolean, or a string's quotes, with the separators
+	room := answerRoomBytes
+	q, err := r.question()
+	if err != nil { // then it takes no answer
+		return int64(room)
+	}
+	for _, f := range q.Form {
+		room += len(encode(f.ID)) + scalarBytes
+		if f.Type == "string" {
+			room += form.MaxStringBytes * len(`\u0000`)
+		}
+	}
+	return int64(room)
 }
 
 // Voided returns what must be swapped for a record after a restore, because its answer may have
@@ -192,6 +212,7 @@ func (r *Record) blank(now time.Time) {
 	r.Data = nil
 	if r.Answer != nil {
 		r.Answer.Text = ""
+		r.Answer.Values = nil
 	}
 	r.Deleted = true
 	r.Purge = true

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/form"
 )
 
 // Fixed limits of a request.
@@ -156,15 +157,22 @@ func (r *Record) question() (*aep.Asked, error) {
 	if json.Unmarshal(r.Data, &data) != nil || data.Kind == "" || data.Prompt == "" {
 		return nil, refuse(ErrInvalid, "data needs a kind and a prompt, which are strings, and its options must be objects")
 	}
-	if data.Kind == "form" {
-		return nil, refuse(ErrInvalid, "the relay keeps no forms, because it cannot check their fields")
-	}
 	q := &aep.Asked{Kind: data.Kind, Refusal: optionDeny, From: r.From}
 	for _, option := range data.Options {
 		if !isName(option.ID) {
 			return nil, refuse(ErrInvalid, "each option needs an id of 1 to %d bytes (fixed limit)", maxNameBytes)
 		}
 		q.Options = append(q.Options, option.ID)
+	}
+	if data.Kind != "form" {
+		return q, nil
+	}
+	var err error
+	if q.Form, err = form.Parse(r.Data); err != nil {
+		return nil, refuse(ErrInvalid, "the relay keeps only a form that it can check: %v", err)
+	}
+	if !slices.Equal(slices.Sorted(slices.Values(q.Options)), []string{optionAllow, optionDeny}) {
+		return nil, refuse(ErrInvalid, "a kept form needs the options allow and deny, and no other")
 	}
 	return q, nil
 }

@@ -24,6 +24,37 @@ var approvalTrials = []trial{
 			{"data of a wording", `«memberOf(event, "data")»`, "nil"},
 		},
 	}},
+	{"codec/aep", "^TestAskedForm", map[string][]mutation{
+		"codec/aep/asked.go": {
+			{"check of a form", "if «q.Form != nil» {", "false"},
+			{"Deny with values", "&& «len(a.Values) > 0»:", "false"},
+			{"option of a form", "«a.Option != optionAllow»", "false"},
+			{"values with a text", `case «a.Text != ""»:`, "false"},
+		},
+		"codec/form/form.go": {
+			{"value for each field", "«!f.fits(values[f.ID])»", "values[f.ID] != nil && !f.fits(values[f.ID])"},
+			{"value without a field", "«len(values) > len(fields)»", "false"},
+			{"min of a field", "«low <= v»", "true"},
+			{"max of a field", "«v <= high»", "true"},
+			{"exact number", "«math.Min(high, *f.Max)»", "*f.Max"},
+			{"type of a number", `return «f.Type == "number"»`, "true"},
+			{"type of a string", `return «f.Type == "string"»`, "true"},
+			{"type of a boolean", `return «f.Type == "boolean"»`, "true"},
+			{"length of a string", "«len(v) <= MaxFieldValueBytes»", "true"},
+			{"blank string", `«strings.TrimFunc(v, isBlank) != ""»`, "true"},
+			{"unknown constraint", "RejectUnknownMembers(«true»)", "false"},
+			{"default that does not fit", "«!f.fits(initial)»", "false"},
+		},
+	}},
+	{"internal/aep/keeper", "^TestAForm", map[string][]mutation{
+		"internal/aep/keeper/request.go": {{"fields of a kept form", `«data.Kind != "form"»`, "true"}},
+		"internal/aep/keeper/events.go":  {{"level of values", "«a.Values != nil»", "false"}},
+		"internal/aep/keeper/list.go":    {{"values under a ceiling", "«!hides(g.Capture, answered.Capture)»", "true"}},
+		"internal/aep/keeper/record.go": {
+			{"values after a deletion", "r.Answer.Values = «nil»", "r.Answer.Values"},
+			{"room for values", `«f.Type == "string"»`, "false"},
+		},
+	}},
 	{"internal/adapter/hooks", "^Test(OnlyARefusal|AnswerIsRead|InquiryTakes|AnAllowWith)", map[string][]mutation{
 		"codec/aep/asked.go": {
 			{"exact names of an answer", "«exactjson.UnmarshalUnique»(", looseUnmarshal},
@@ -71,7 +102,7 @@ var approvalTrials = []trial{
 			{"second answer", "«r.State != Open»", "false"},
 			{"subject of an answer", "«subject != r.questionID()»", `subject == ""`},
 			{"real ceiling", "g.Name, «g.Capture»", "0"},
-			{"digest under a ceiling", "«r.isAbove(g.Capture)»", "false"},
+			{"digest under a ceiling", "«hides(g.Capture, r.Capture)»", "false"},
 			{"final Deny", "«a.Option == optionDeny»", "false"},
 		},
 		"internal/aep/keeper/record.go":  {{"version of a record", "«r.Version != formatVersion»", "false"}},
