@@ -13,10 +13,12 @@ their metadata.
 from ._client import Client, connect
 from ._errors import SluiceError
 from ._follow import Item
+from ._form import Field
 from ._inbox import Command
 from ._listing import SessionList
 from ._question import Answer
 from ._replies import Replies, Reply
+from ._run import Run
 from ._session import Session
 from ._watch import Update
 from ._writer import ReplyWriter
@@ -25,10 +27,12 @@ __all__ = [
     "Answer",
     "Client",
     "Command",
+    "Field",
     "Item",
     "Replies",
     "Reply",
     "ReplyWriter",
+    "Run",
     "Session",
     "SessionList",
     "SluiceError",

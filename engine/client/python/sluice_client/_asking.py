@@ -69,7 +69,7 @@ class Asking:
         raise error
 
     def answered(self, answer: Answer, command: Event) -> None:
-        given = {"option": answer.option, "text": answer.text}
+        given = {"option": answer.option, "text": answer.text, "values": answer.values}
         if len(encode(answer.text)) > _MAX_COPY_BYTES:
             given["text"] = answer.text[:_EXCERPT_LENGTH] + "…"
         data = {

@@ -20,6 +20,7 @@ RESPOND = "control.attention.respond"
 CANCEL = "control.cancel"
 DELTA = "x.sluice.message.delta"
 REPLIED = "x.sluice.message.replied"
+RUN_ENDS = ("run.finished", "run.failed", "run.cancelled")
 OWN_MEMBERS = re.compile("aep|id|type|time|source|agent|session|epoch|seq|data")
 HOST = socket.gethostname() or "localhost"
 

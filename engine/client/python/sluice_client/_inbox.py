@@ -3,7 +3,7 @@
 import asyncio
 import inspect
 from collections import OrderedDict, deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
@@ -12,6 +12,7 @@ from ._asking import Asking
 from ._errors import SluiceError, describe
 from ._events import CANCEL, RESPOND, Event, child, identity, repeats_a_name, string
 from ._guard import guarded
+from ._open_run import OpenRun
 from ._question import Rejection
 from ._session import Session
 from ._sessions import Sessions
@@ -47,6 +48,7 @@ class _Job:
     type: str
     key: bytes
     is_acknowledged: bool = False
+    runs: Sequence[OpenRun] = ()  # that a Stop is for
 
 
 class _Acknowledgement(NamedTuple):
@@ -59,11 +61,11 @@ class _Acknowledgement(NamedTuple):
 _handling: ContextVar[_Job | None] = ContextVar("handling", default=None)
 
 
-def _spares(stop: Event, asking: Asking) -> bool:
-    """Reports whether a Stop is for one run, and a question names another (R3401)."""
+def _spares(stop: Event, other: str) -> bool:
+    """Reports whether a Stop is for one run, and other names another (R3401)."""
     run = string(stop, "run")
     is_for_run = run != "" and child(stop, "data").get("scope") == "run"
-    return is_for_run and asking.run not in ("", run)
+    return is_for_run and other not in ("", run)
 
 
 class Inbox:
@@ -123,8 +125,12 @@ class Inbox:
             self._answer(job, asking)
             return
         if job.type == CANCEL:
-            stopped = [q for q in questions.values() if not _spares(command.event, q)]
-            if stopped:
+            stop, runs = command.event, self._sessions.runs(command.session.name)
+            job.runs = [run for run in runs if not _spares(stop, run.id)]
+            stopped = [q for q in questions.values() if not _spares(stop, q.run)]
+            # Only while no question is open can a handler refuse (R5100).
+            is_asking = stopped or any(run.waits for run in job.runs)
+            if is_asking or (job.runs and CANCEL not in self._handlers):
                 self._stop(job, stopped)
         if job.type in self._handlers:
             self._enqueue(job)
@@ -141,12 +147,16 @@ class Inbox:
             self._acknowledge(job)
             asking.answered(answer, job.command.event)
 
+    @guarded
     def _stop(self, job: _Job, questions: list[Asking]) -> None:
         self._acknowledge(job)
         by = job.command.by
+        order = {"cause": job.id, "sluiceby": by}
         for asking in questions:
             why = SluiceError("cancelled", f"{by or 'somebody'} stopped the question")
-            asking.dismiss(why, cause=job.id, sluiceby=by)
+            asking.dismiss(why, **order)
+        for run in job.runs:
+            self._sessions.stop_run(run, f"{by or 'somebody'} stopped the run", order)
 
     def _enqueue(self, job: _Job) -> None:
         # A cancel that has stopped a question is acknowledged, so nobody retries it.
@@ -185,6 +195,8 @@ class Inbox:
             self._acknowledge(job, Rejection("refused", describe(error)))
         else:
             self._acknowledge(job)
+            if job.runs:
+                self._stop(job, [])
 
     @guarded
     def _acknowledge(self, job: _Job, rejection: Rejection | None = None) -> None:

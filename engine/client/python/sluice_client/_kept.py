@@ -6,9 +6,10 @@ They need only requests, and claim no session.
 import asyncio
 import math
 import time
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
@@ -17,7 +18,8 @@ from ._attributes import Attributes
 from ._errors import SluiceError, require
 from ._events import Event, child, decode, encode, new_id, string
 from ._http import StatusError
-from ._question import Answer, Wording
+from ._open_run import OpenRun
+from ._question import Answer, Rejection, Wording
 from ._relay import Relay
 from ._waiting import call_on, is_current
 
@@ -69,6 +71,7 @@ class KeptQuestions:
     def __init__(self, relay: Relay) -> None:
         self._relay = relay
         self._calls: set[asyncio.Future[Any]] = set()
+        self._withdrawals: set[asyncio.Future[None]] = set()  # after a Stop
         self._is_closed = False
 
     async def ask(
@@ -81,6 +84,7 @@ class KeptQuestions:
         timeout: float | None,
         wait: bool,
         repeatable: bool,
+        run: OpenRun | None,
     ) -> Answer:
         are_bools = isinstance(wait, bool) and isinstance(repeatable, bool)
         require(are_bools, "wait and repeatable must be bools")
@@ -105,13 +109,19 @@ class KeptQuestions:
         require(size <= _MAX_REQUEST_BYTES, "a question with a key is over 64 KiB")
 
         call = _Call(self._relay, "POST", "/questions", request)
-        reply = await self._run(call.outcome() if wait else call.state())
+        work = call.outcome() if wait else call.state()
+        reply = await self._run(work, run, partial(self._stop, call, session, key))
         state = string(reply, "state")
         if state != "answered":
             unknown = ("refused", f"the question is {state}", state)
             raise SluiceError(*_ERRORS.get(state, unknown))
         given, by = child(reply, "answer"), string(reply, "by")
-        answer = wording.answer_of(string(given, "option"), string(given, "text"), by)
+        option, text = string(given, "option"), string(given, "text")
+        try:
+            answer = wording.answer_of(option, text, child(given, "values"), by)
+        except Rejection as misfit:
+            message = f"the relay's answer does not fit the form: {misfit}"
+            raise SluiceError("refused", message, "invalid") from None
         if answer is None:
             message = f"the question was refused by {by or 'somebody'}"
             raise SluiceError("cancelled", message)
@@ -119,9 +129,7 @@ class KeptQuestions:
 
     async def withdraw(self, session: str, key: str) -> str:
         self._check(key)
-        query = urlencode({"session": session, "key": key}, errors="surrogatepass")
-        call = _Call(self._relay, "DELETE", f"/questions?{query}")
-        return string(await self._run(call.state()), "state")
+        return string(await self._run(self._delete(session, key)), "state")
 
     async def close(self) -> None:
         """Ends the calls, and leaves their questions as they are."""
@@ -131,21 +139,68 @@ class KeptQuestions:
         if ours := [call for call in self._calls if is_current(call.get_loop())]:
             await asyncio.wait(ours)
 
+    async def finish_withdrawals(self, patience: float) -> None:
+        """Waits until the questions of stopped runs are withdrawn."""
+        if ours := [w for w in self._withdrawals if is_current(w.get_loop())]:
+            await asyncio.wait(ours, timeout=patience)
+
     def _check(self, key: str) -> None:
         require(not self._is_closed, "the client is closed")
         require(isinstance(key, str) and key, "key must be a non-empty string")
         self._relay.require_token()
 
-    async def _run(self, work: Awaitable[T]) -> T:
+    async def _run(
+        self,
+        work: Awaitable[T],
+        run: OpenRun | None = None,
+        on_stop: Callable[[], None] = lambda: None,
+    ) -> T:
+        """Waits for work, until the client closes or the run is over."""
+
+        def end_wait(is_stopped: bool) -> None:
+            call_on(call.get_loop(), call.cancel)
+            if is_stopped:
+                on_stop()
+
+        waits = run.waits if run else set()
         with self._relay.running(work) as call:
             self._calls.add(call)
+            waits.add(end_wait)
             try:
                 await asyncio.wait([call])
             finally:
                 self._calls.discard(call)
+                waits.discard(end_wait)
         if call.cancelled():
+            if run:
+                run.check()
             raise SluiceError("cancelled", "the client is closing")
         return call.result()
+
+    async def _delete(self, session: str, key: str) -> Event:
+        query = urlencode({"session": session, "key": key}, errors="surrogatepass")
+        return await _Call(self._relay, "DELETE", f"/questions?{query}").state()
+
+    def _stop(self, call: "_Call", session: str, key: str) -> None:
+        """Withdraws a call's question in a task of its own, as the caller's may end."""
+
+        async def withdraw() -> None:
+            failure = f"the question {key} of a stopped run may still be open"
+            try:
+                # A first request that is under way could arrive after the withdrawal.
+                state = call.last_state or (await call.state())["state"]
+                if state == "open":
+                    await self._delete(session, key)
+            except SluiceError as error:
+                message = f"{failure}: {error}"
+                self._relay.report(SluiceError(error.kind, message, error.reason))
+            except asyncio.CancelledError:
+                self._relay.report(SluiceError("unreachable", failure))
+                raise
+
+        task = self._relay.start(withdraw())
+        self._withdrawals.add(task)
+        task.add_done_callback(self._withdrawals.discard)
 
 
 def _body_of(request: Event, wait: int) -> bytes:
@@ -163,6 +218,7 @@ class _Call:
         self._target = target
         self._request = request
         self._attempts = Attempts(relay)
+        self.last_state = ""
 
     async def state(self) -> Event:
         """Returns the relay's reply at once. An outage may last for the timeout."""
@@ -209,6 +265,7 @@ class _Call:
             return {}
         self._relay.has_worked = True
         self._attempts.succeeded()
+        self.last_state = reply["state"]
         return reply
 
     def _interpret(self, error: Exception) -> Exception:

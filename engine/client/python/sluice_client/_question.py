@@ -1,10 +1,12 @@
 """What a question says, and which answers it takes (R2760, R2761). No I/O."""
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
 
 from ._errors import require
 from ._events import Event, child, decode, digest, encode, string, timestamp
+from ._form import Field, form_data, misfit
 
 _LEVELS = ("none", "metadata", "redacted", "full")
 _MAX_OPTIONS = 16
@@ -30,13 +32,15 @@ ANYBODY: Sequence[str] = []
 class Answer:
     """A person's answer. by is the grant that the relay has named as its sender.
 
-    allowed is true for the option "allow". What is absent is "".
+    allowed is true for the option "allow". values has a value for each field of an
+    allowed form. What is absent is empty.
     """
 
     allowed: bool
     option: str
     text: str
     by: str
+    values: dict[str, Any] = field(default_factory=dict, hash=False)
 
     def __bool__(self) -> bool:
         """Keeps "if session.ask(...)" from taking a denial for a yes."""
@@ -65,6 +69,8 @@ class Wording:
         *,
         options: Sequence[str],
         text: bool,
+        fields: Sequence[Field] | None,
+        labels: Mapping[str, str] | None,
         people: Sequence[str],
         addressed: bool,
         capture: str,
@@ -90,17 +96,42 @@ class Wording:
         self.labels = {option: option for option in options}
         if self.kind == "permission":
             self.labels = {"allow": "Allow", "deny": "Deny"}
+        if labels is not None:
+            self._relabel(labels)
+        form: Event = {}
+        if fields is not None:
+            require(self.kind != "input", "fields exclude options and text")
+            self.kind = "form"
+            form = form_data(fields)
+        self.fields = tuple(fields or ())
 
-        self.data: Event = {"kind": self.kind, "prompt": prompt}
-        if labels := self.labels.items():
-            self.data["options"] = [{"id": id, "label": label} for id, label in labels]
+        self.data: Event = {"kind": self.kind, "prompt": prompt, **form}
+        if named := self.labels.items():
+            self.data["options"] = [{"id": id, "label": label} for id, label in named]
 
-    def answer_of(self, option: str, text: str, by: str) -> Answer | None:
-        """Returns a valid answer, or None for a denial that was not offered."""
+    def _relabel(self, labels: Mapping[str, str]) -> None:
+        require(isinstance(labels, Mapping), "labels must be a mapping")
+        for id, label in labels.items():
+            require(id in self.labels, f"labels names {id!r}, which is no option")
+            is_text = isinstance(label, str) and label
+            require(is_text, f"the label of {id} must be a non-empty string")
+            self.labels[id] = label
+
+    def answer_of(
+        self, option: str, text: str, values: Event, by: str
+    ) -> Answer | None:
+        """Returns a valid answer, or None for a denial that was not offered.
+
+        Raises Rejection if it allows a form with values that do not fit.
+        """
         # In a conflict, readers offer nothing but "deny" (R2506).
         if option == "deny" and option not in self.labels:
             return None
-        return Answer(option == "allow", option, text, by)
+        if option != "allow" or not self.fields:
+            return Answer(option == "allow", option, text, by)
+        if problem := misfit(self.fields, values):
+            raise Rejection("invalid", problem)
+        return Answer(True, option, text, by, values)
 
 
 class Question:
@@ -144,8 +175,12 @@ class Question:
         # A forged text must not keep a person from refusing (R2541).
         if option != "deny" or has_values:
             self._check_digests(data)
-        if has_values:
+        if has_values and not self._wording.fields:
             raise Rejection("invalid", "the question is not a form")
+        if has_values:
+            option = option or "allow"
+            if option != "allow":
+                raise Rejection("invalid", "only an Allow takes values")
 
         if not option:
             option, text = self._option_for(text)
@@ -154,7 +189,7 @@ class Question:
             raise Rejection("invalid", _ALLOW_WITH_TEXT)
         takes_text = not self._labels
         if option in (*self._labels, "deny") or (takes_text and text and not option):
-            return self._wording.answer_of(option, text, by)
+            return self._wording.answer_of(option, text, child(answer, "values"), by)
         wanted = "text" if takes_text else "one of the question's options"
         raise Rejection("invalid", f"answer with {wanted}")
 
@@ -165,7 +200,7 @@ class Question:
         for option in self._labels or ["deny"]:
             if option.lower() == text.lower():
                 return option, ""
-        return ("deny" if text and self._wording.kind == "permission" else ""), text
+        return ("deny" if text and self._wording.kind != "input" else ""), text
 
     def _check_digests(self, data: Event) -> None:
         ceiling = data.get("sluiceceiling", "full")

@@ -13,15 +13,16 @@ from ._attributes import Attributes, check_agreement
 from ._backlog import Entry
 from ._base_session import BaseSession
 from ._errors import SluiceError, require
-from ._events import Event, encode, string
+from ._events import RUN_ENDS, Event, encode, string
 from ._kept import KeptQuestions
+from ._open_run import OpenRun
 from ._outbox import Outbox
 from ._relay import Relay
+from ._usage import uncounted
 from ._writer import Writers
 
 _MAX_SESSIONS = 10_000  # as many as a connection can claim (R146)
 _MAX_CLAIM_BYTES = 48 << 10  # a hello has at most 64 KiB (R332)
-_RUN_ENDS = ("run.finished", "run.failed", "run.cancelled")
 
 S = TypeVar("S", bound=BaseSession)
 
@@ -54,6 +55,8 @@ class Sessions(Generic[S]):
         self.relay = relay
         self.outbox = outbox
         self.asking: dict[str, dict[str, Asking]] = {}  # by session and id
+        self._runs: dict[str, dict[str, OpenRun]] = {}  # by session and id
+        self._has_warned_of_usage = False
         self.kept = KeptQuestions(relay)
         self.writers = Writers()
         self.is_closing = False
@@ -63,6 +66,12 @@ class Sessions(Generic[S]):
 
     def questions(self, name: str) -> list[Asking]:
         return list(self.asking.get(name, {}).values())
+
+    def runs(self, name: str) -> list[OpenRun]:
+        return list(self._runs.get(name, {}).values())
+
+    def is_running(self, run: OpenRun) -> bool:
+        return run.id in self._runs.get(run.session.name, ())
 
     def is_open(self, name: str) -> bool:
         return name in self._open
@@ -173,21 +182,63 @@ class Sessions(Generic[S]):
 
     def note_run_end(self, event: Event) -> None:
         """Ends a run's replies and questions, if the event is its end (R3401)."""
-        if event["type"] not in _RUN_ENDS or not string(event, "run"):
-            return
-        name, run = string(event, "session"), event["run"]
-        self.writers.abort(name, lambda writer: writer._run == run)
+        if event["type"] in RUN_ENDS and string(event, "run"):
+            self._close_run(string(event, "session"), event["run"])
+
+    def check_usage(self, type: str, data: Event) -> None:
+        """Reports the first event with usage that the relay would not count (R5102)."""
+        if not self._has_warned_of_usage and (warning := uncounted(type, data)):
+            self._has_warned_of_usage = True
+            self.relay.report(SluiceError("usage", warning))
+
+    def begin_run(self, run: OpenRun) -> None:
+        self._runs.setdefault(run.session.name, {})[run.id] = run
+
+    def stop_run(self, run: OpenRun, why: str, order: dict[str, str]) -> None:
+        """Cancels a run and its questions. Its end follows when its work returns."""
+        run.cancel(why, "control", order)
+        self._dismiss_run(run.session.name, run.id, why, order)
+
+    def end_run(self, run: OpenRun, error: BaseException | None = None) -> None:
+        """Queues an open run's end, without waiting for room."""
+        type, data, attributes = run.ending(error)
+        self._close_run(run.session.name, run.id)
+        run.session._record(type, data, run=run.id, **attributes)
+
+    def abandon_all_runs(self, why: str) -> None:
+        for name in list(self._runs):
+            for run in self.runs(name):
+                self._abandon(run, why)
+
+    def _abandon(self, run: OpenRun, why: str) -> None:
+        """Ends a run before its work, because the end could not be published later."""
+        run.cancel(why, "shutdown", {})
+        self.end_run(run)
+
+    def _close_run(self, name: str, id: str) -> None:
+        self.writers.abort(name, lambda writer: writer._run == id)
+        self._dismiss_run(name, id, "the run has ended", {})
+        if run := self._runs.get(name, {}).pop(id, None):
+            run.has_ended = True
+            run.end_waits(withdraws=False)
+            if not self._runs[name]:
+                del self._runs[name]
+
+    def _dismiss_run(self, name: str, id: str, why: str, order: dict[str, str]) -> None:
         for asking in self.questions(name):
-            if asking.run == run:
-                asking.dismiss(SluiceError("cancelled", "the run has ended"))
+            if asking.run == id:
+                asking.dismiss(SluiceError("cancelled", why), **order)
 
     def withdraw(self, session: S, why: str) -> None:
-        """Ends a session's replies and questions, but not those of its successor."""
+        """Ends a session's replies, questions and runs, but not its successor's."""
         is_latest = self.latest(session.name) is session
         self.writers.abort(session.name, lambda w: is_latest or w._session is session)
         for asking in self.questions(session.name):
             if is_latest or asking.session is session:
                 asking.dismiss(SluiceError("cancelled", why))
+        for run in self.runs(session.name):
+            if is_latest or run.session is session:
+                self._abandon(run, why)
 
     def withdraw_all(self, why: SluiceError) -> None:
         for name in list(self.asking):
@@ -246,9 +297,10 @@ class Sessions(Generic[S]):
 
     def _make_room(self) -> None:
         """Releases the oldest idle session, before the relay drops a waiting one."""
-        while len(self._open) >= max(_MAX_SESSIONS, len(self.asking) + 1):
+        busy = len(self.asking) + len(self._runs)
+        while len(self._open) >= max(_MAX_SESSIONS, busy + 1):
             name, record = next(iter(self._open.items()))
-            if name in self.asking:
+            if name in self.asking or name in self._runs:
                 self._open.move_to_end(name)
             else:
                 self.release(record.session)

@@ -1,4 +1,4 @@
-"""Tests kept questions against a scripted server (R5070, R5072, R5074)."""
+"""Tests kept questions against a scripted server (R5070, R5072, R5074, R5103)."""
 
 import asyncio
 import json
@@ -7,7 +7,7 @@ import unittest
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from sluice_client import SluiceError, connect
+from sluice_client import Field, SluiceError, connect
 
 
 class Kept(unittest.TestCase):
@@ -56,6 +56,11 @@ class Kept(unittest.TestCase):
         names[0] = "bob"
         asyncio.run(asking)
         self.assertEqual(self.requests[0]["from"], ["ada"])
+
+    def test_an_allow_without_fitting_values_is_not_returned(self) -> None:
+        asking = self.session.ask("Pay?", key="k", fields=[Field("euros", "number")])
+        with self.assertRaisesRegex(SluiceError, "euros must be a number"):
+            asyncio.run(asking)
 
     def test_a_failed_lookup_of_the_key_asks_nothing(self) -> None:
         missing: Any = None

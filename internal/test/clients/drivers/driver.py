@@ -10,6 +10,7 @@ import os
 import sys
 import threading
 import time
+import uuid
 from collections.abc import AsyncGenerator, Generator, Iterator
 from contextlib import aclosing, contextmanager
 from datetime import datetime
@@ -20,6 +21,7 @@ from typing import Any
 import sluice_client
 from sluice_client import (
     Answer,
+    Field,
     Item,
     Replies,
     Reply,
@@ -40,6 +42,12 @@ FOLLOW_OPTIONS = (
     "show_fleet",
     "compress",
 )
+USAGE = {
+    "gen_ai.request.model": "m",
+    "gen_ai.usage.input_tokens": 10,
+    "gen_ai.usage.output_tokens": 2,
+    "cost": {"total": 0.5, "currency": "USD"},
+}
 
 output = threading.Lock()
 problems = count()
@@ -67,6 +75,17 @@ def replying(request: Request) -> Iterator[None]:
         write(n=request["n"], error={**describe(error), "done": request.get("done", 0)})
 
 
+@contextmanager
+def swallowing(step: Request, results: list[object]) -> Iterator[None]:
+    """Makes a step's error its result, if the step says so."""
+    try:
+        yield
+    except Exception as error:
+        if not step.get("swallow"):
+            raise
+        results.append({"error": describe(error)})
+
+
 def options(request: Request, *names: str) -> dict[str, Any]:
     """Returns those of a request's members that it has, as keyword arguments."""
     found = {name: request[name] for name in names if request.get(name) is not None}
@@ -74,6 +93,8 @@ def options(request: Request, *names: str) -> dict[str, Any]:
         found[name] /= 1000
     if "since" in found:
         found["since"] = datetime.fromisoformat(found["since"])
+    if "fields" in found:
+        found["fields"] = [Field(**field) for field in found["fields"]]
     if "from" in found:
         found["from_"] = found.pop("from")
     return found | (request.get("attributes") or {})
@@ -110,7 +131,16 @@ def session_options(request: Request) -> dict[str, Any]:
 
 
 def ask_options(request: Request) -> dict[str, Any]:
-    names = ("options", "text", "from", "addressed", "capture", "timeout")
+    names = (
+        "options",
+        "text",
+        "fields",
+        "labels",
+        "from",
+        "addressed",
+        "capture",
+        "timeout",
+    )
     kept = ("key", "wait", "repeatable")
     return options(request, *names, *kept, "digest_optional", "run", "step", "cause")
 
@@ -168,6 +198,8 @@ def announce(command: sluice_client.Command | blocking.Command) -> dict[str, Any
 def plain(value: Answer | Item | Reply | SessionList | Update) -> dict[str, Any]:
     if isinstance(value, Update):
         return {**vars(value), "rows": list(value.rows.values())}
+    if isinstance(value, Answer):
+        return {**vars(value), "values": value.values or None}
     return {name: member for name, member in vars(value).items() if member is not None}
 
 
@@ -209,8 +241,63 @@ class AsyncDriver:
             return self.handles[request["handle"]]
         return self.client.session(request.get("session"), **session_options(request))
 
+    async def work(self, request: Request) -> object:
+        results: list[object] = []
+        async with self.session(request).run(request.get("prompt", "")) as run:
+            for step in request.get("steps") or ():
+                with swallowing(step, results):
+                    results.append(await self.step(run, step))
+        return {"id": run.id, "steps": results}
+
+    async def step(self, run: sluice_client.Run, step: Request) -> object:
+        match step["op"]:
+            case "emit":
+                id = None
+                for data in payloads(step):
+                    id = await run.emit(step["type"], data, **options(step))
+                return id
+            case "usage":
+                run.usage(**step["usage"])
+            case "reply":
+                writer = run.reply()
+                for piece in step.get("pieces") or ():
+                    await writer.write(piece)
+                return writer.id
+            case "ask":
+                return plain(await run.ask(step["prompt"], **ask_options(step)))
+            case "wait":
+                await asyncio.Event().wait()
+            case "fail":
+                raise RuntimeError(step["fail"])
+            case op:
+                raise ValueError(f"cannot {op}")
+        return None
+
+    async def short_run(self, session: sluice_client.Session, events: int) -> None:
+        async with session.run("p") as run:
+            for i in range(events):
+                await run.emit("tool.completed", {"i": i})
+            run.usage(
+                model="m", input_tokens=10, output_tokens=2, cost=0.5, currency="USD"
+            )
+
+    async def run_by_hand(self, session: sluice_client.Session, events: int) -> None:
+        id = uuid.uuid4().hex
+        await session.emit("run.started", {"trigger": "user", "prompt": "p"}, run=id)
+        for i in range(events):
+            await session.emit("tool.completed", {"i": i}, run=id)
+        await session.emit("x.sluice.usage.reported", USAGE, run=id, capture="metadata")
+        await session.emit("run.finished", {}, run=id)
+
     async def run(self, request: Request) -> object:
         match request["op"]:
+            case "run":
+                return await self.work(request)
+            case "runs":
+                session = self.session(request)
+                once = self.run_by_hand if request.get("by_hand") else self.short_run
+                for _ in range(request["count"]):
+                    await once(session, request.get("events", 0))
             case "connect":
                 given = connect_options(request, self.handle)
                 self.client = sluice_client.connect(**given)
@@ -309,8 +396,63 @@ class BlockingDriver:
             return self.handles[request["handle"]]
         return self.client.session(request.get("session"), **session_options(request))
 
+    def work(self, request: Request) -> object:
+        results: list[object] = []
+        with self.session(request).run(request.get("prompt", "")) as run:
+            for step in request.get("steps") or ():
+                with swallowing(step, results):
+                    results.append(self.step(run, step))
+        return {"id": run.id, "steps": results}
+
+    def step(self, run: blocking.Run, step: Request) -> object:
+        match step["op"]:
+            case "emit":
+                id = None
+                for data in payloads(step):
+                    id = run.emit(step["type"], data, **options(step))
+                return id
+            case "usage":
+                run.usage(**step["usage"])
+            case "reply":
+                writer = run.reply()
+                for piece in step.get("pieces") or ():
+                    writer.write(piece)
+                return writer.id
+            case "ask":
+                return plain(run.ask(step["prompt"], **ask_options(step)))
+            case "wait":
+                run.stopped.wait()
+            case "fail":
+                raise RuntimeError(step["fail"])
+            case op:
+                raise ValueError(f"cannot {op}")
+        return None
+
+    def short_run(self, session: blocking.Session, events: int) -> None:
+        with session.run("p") as run:
+            for i in range(events):
+                run.emit("tool.completed", {"i": i})
+            run.usage(
+                model="m", input_tokens=10, output_tokens=2, cost=0.5, currency="USD"
+            )
+
+    def run_by_hand(self, session: blocking.Session, events: int) -> None:
+        id = uuid.uuid4().hex
+        session.emit("run.started", {"trigger": "user", "prompt": "p"}, run=id)
+        for i in range(events):
+            session.emit("tool.completed", {"i": i}, run=id)
+        session.emit("x.sluice.usage.reported", USAGE, run=id, capture="metadata")
+        session.emit("run.finished", {}, run=id)
+
     def run(self, request: Request) -> object:
         match request["op"]:
+            case "run":
+                return self.work(request)
+            case "runs":
+                session = self.session(request)
+                once = self.run_by_hand if request.get("by_hand") else self.short_run
+                for _ in range(request["count"]):
+                    once(session, request.get("events", 0))
             case "connect":
                 self.client = blocking.connect(**connect_options(request, self.handle))
             case "emit":
