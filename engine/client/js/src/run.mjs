@@ -37,7 +37,7 @@ export class Run {
 	async perform(prompt, work) {
 		const session = this.#session;
 		session.emit("run.started", { trigger: "user", prompt: prompt || undefined }, { run: this.id });
-		session.runs.add(this);
+		session.runs.set(this.id, this);
 		session.publisher.sessions.file(session);
 		try {
 			const result = await work(this.#handle());
@@ -55,7 +55,7 @@ export class Run {
 
 	/** Its end follows once the work has returned, and so shows that the work is over. @param {string} why @param {Json} [link] the attributes that name the Stop */
 	stop(why, link = {}) {
-		if (this.#cancelled || !this.#session.runs.has(this)) return;
+		if (this.#cancelled || !this.#session.runs.has(this.id)) return;
 		this.#cancel(why, "control", link);
 		this.#withdrawal = Promise.all([...this.waits].map(({ key }) => this.#withdraw(key)));
 	}
@@ -109,7 +109,7 @@ export class Run {
 
 	/** An end needs no room in the queue. @param {string} type @param {Json} data @param {Json} [attributes] */
 	#end(type, data, attributes) {
-		if (!this.#session.runs.delete(this)) return;
+		if (!this.#session.runs.has(this.id)) return;
 		this.#session.prepareFor(type, this.id);
 		this.#session.note(type, data, { run: this.id, ...attributes });
 	}
@@ -142,7 +142,7 @@ export class Run {
 			get signal() {
 				return signal();
 			},
-			emit: (type, data, attributes) => session.emit(type, data, { ...attributes, run }),
+			emit: (type, data, attributes) => session.emit(type, data, attributes ? { ...attributes, run } : { run }),
 			reply: (options) => session.reply({ ...options, attributes: { ...options?.attributes, run } }),
 			ask: (prompt, options) => this.#ask(prompt, options),
 			usage: (usage) => void session.queue(usageType, reportOf(usage), { run, capture: "metadata" }),

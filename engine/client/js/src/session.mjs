@@ -21,8 +21,8 @@ export class Session {
 	questions = new Map();
 	/** @type {Set<Writer>} */
 	writers = new Set();
-	/** @type {Set<Run>} */
-	runs = new Set();
+	/** @type {Map<string, Run>} by ID */
+	runs = new Map();
 	/** @type {Json} of all its events */
 	attributes = {};
 	/** @type {"open" | "ended" | "released"} Only an open one keeps its claim. The program may open an ended one again. */
@@ -166,7 +166,9 @@ export class Session {
 	prepareFor(type, run) {
 		this.publisher.sendWaitingText(this.name);
 		if (type === "session.ended") this.withdraw("its session has ended");
-		if (isName(run) && /^run\.(finished|failed|cancelled)$/.test(type)) this.withdraw("its run has ended", run);
+		if (!isName(run) || !/^run\.(finished|failed|cancelled)$/.test(type)) return;
+		this.withdraw("its run has ended", run);
+		this.runs.delete(run); // so an end that the program emits is the only one
 	}
 
 	/** Aborts the open replies, withdraws the open questions and cancels the runs. @param {string} why @param {string} [run] limits it to the replies and questions of one run */
@@ -178,7 +180,7 @@ export class Session {
 			if (run === undefined || question.origin.run === run) question.withdraw(why);
 		}
 		if (run !== undefined) return;
-		for (const each of this.runs) each.abandon(why);
+		for (const each of this.runs.values()) each.abandon(why);
 	}
 
 	/** Returns the questions and runs that a control.cancel ends (R3401, R5100). @param {Json} command */
@@ -187,7 +189,7 @@ export class Session {
 		const isMeant = (/** @type {string | undefined} */ id) => !isForOneRun || id === undefined || id === run;
 		return {
 			questions: [...this.questions.values()].filter(({ origin }) => isMeant(origin.run)),
-			runs: [...this.runs].filter(({ id }) => isMeant(id)),
+			runs: [...this.runs.values()].filter(({ id }) => isMeant(id)),
 		};
 	}
 }

@@ -13,6 +13,8 @@ const inputName = "gen_ai.usage.input_tokens";
 const outputName = "gen_ai.usage.output_tokens";
 const ignoredNames = ["inputTokens", "input_tokens", "outputTokens", "output_tokens", "tokens", "usage"];
 
+/** @param {unknown} value */
+const isGiven = (value) => value !== undefined && value !== null;
 /** @param {any} value */
 const isCount = (value) => Number.isSafeInteger(value) && value >= 0;
 /** @param {any} value */
@@ -44,9 +46,9 @@ export function reportOf(usage) {
 /** Says which of an event's usage the relay would not count, if any. @param {string} type @param {Json} [data] */
 export function uncountedOf(type, data = {}) {
 	if (!countedTypes.has(type)) return undefined;
-	const ignored = ignoredNames.find((name) => data[name] !== undefined);
+	const ignored = ignoredNames.find((name) => isGiven(data[name]));
 	if (ignored) return `the member "${ignored}"`;
-	const hasCost = data.cost !== undefined && data.cost !== null;
+	const hasCost = isGiven(data.cost);
 	if (hasCost && !isCost(data.cost)) return 'the member "cost"';
 	const counts = hasCost || isCount(data[inputName]) || isCount(data[outputName]);
 	return type === usageType && !counts ? "any member" : undefined;

@@ -37,12 +37,14 @@ async function deliver(client, command) {
 	const finished = await sluice.session("done").run("", (run) => run);
 	assert.ok(finished.signal.aborted);
 	await assert.rejects(finished.ask("Too late?"), { kind: "cancelled" });
+	await sluice.session("own").run("", ({ emit }) => emit("run.finished", { summary: "Paid." }));
 	await assert.rejects(sluice.session("thrown").run("", () => Promise.reject(undefined)), (error) => error === undefined);
 	await assert.rejects(sluice.session("long").run("", () => assert.fail(`a${"😀".repeat(3000)}`)));
 	sluice.session("open").run("", ({ signal }) => once(signal, "abort")).catch(() => {});
 }
 assert.deepEqual(typesOf("tool"), ["run.started", "attention.requested", "control.accepted", "attention.resolved", "run.cancelled"]);
 assert.deepEqual(typesOf("done"), ["run.started", "run.finished"]);
+assert.deepEqual(typesOf("own"), ["run.started", "run.finished"]);
 assert.deepEqual(typesOf("thrown"), ["run.started", "run.failed"]);
 assert.equal(eventsOf("long")[1].data.error.message, `a${"😀".repeat(1999)}`);
 assert.deepEqual(eventsOf("open").map(({ data }) => data), [{ trigger: "user" }, { by: "shutdown" }]);
@@ -64,6 +66,15 @@ assert.deepEqual(eventsOf("open").map(({ data }) => data), [{ trigger: "user" },
 	await answer({ constructor: "a" });
 	assert.deepEqual((await asked).values, { constructor: "a" });
 	await assert.rejects(session.ask("Refund?", { labels: /** @type {any} */ (new Map([["allow", "Pay"]])) }), { kind: "usage" });
+
+	// The client does not rely on the relay's check of a kept form.
+	/** @param {number} euros */
+	const askKept = (euros) => {
+		globalThis.fetch = async () => Response.json({ state: "answered", answer: { option: "allow", values: { euros } } });
+		return session.ask("Refund?", { key: "k", fields: [{ id: "euros", type: "number", max: 120 }] });
+	};
+	assert.deepEqual((await askKept(120)).values, { euros: 120 });
+	await assert.rejects(askKept(121), { kind: "refused", reason: "invalid" });
 }
 
 {

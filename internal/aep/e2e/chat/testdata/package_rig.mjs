@@ -141,7 +141,7 @@ export class App {
 		const transport = new SluiceTransport({ sluice, session: this.session, interruptAfter: this.interruptAfter, fetch, ...options.transport });
 		const chat = new Chat({ transport, sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls, ...options.chat });
 		const watching = new AbortController();
-		const tab = { chat, transport, watching, questions: /** @type {Event[]} */ ([]), loads: 0, watched: Promise.resolve(), lines: () => chat.messages.map(textOf) };
+		const tab = { sluice, chat, transport, watching, questions: /** @type {Event[]} */ ([]), loads: 0, watched: Promise.resolve(), lines: () => chat.messages.map(textOf) };
 		if (!watch) return tab;
 		tab.watched = transport.watch({
 			signal: watching.signal,

@@ -33,6 +33,27 @@ export const together = {
 		assert.equal(textOf(app.saved[1]), "So far");
 	},
 
+	async "a turn asks with fields and labels"() {
+		const app = new App();
+		app.generate = (turn) => streamSteps(turn, [[call("pay")], say("Paid")], {
+			pay: toolOf(async (toolCallId) => {
+				const euros = { id: "euros", type: /** @type {const} */ ("number"), default: 120, max: 120 };
+				const asked = turn.ask("Pay?", { fields: [euros], labels: { allow: "Pay" }, toolCallId });
+				euros.default = 1; // the call has its own copy
+				return (await asked).values?.euros;
+			}),
+		});
+		const tab = await app.tab();
+		void tab.chat.sendMessage({ text: "refund" });
+		await until(() => tab.questions.length === 1);
+		const [question] = tab.questions;
+		assert.deepEqual([question.data?.context, question.data?.options[0].label], [{ defaults: { euros: 120 } }, "Pay"]);
+		await assert.rejects(tab.transport.answer(question, "allow"));
+		await tab.sluice.command(app.session, "control.attention.respond", { answer: { values: { euros: 80 } } }, { question });
+		await until(() => tab.lines()[1] === "Paid");
+		assert.equal(callsOf(tab.chat.lastMessage)[0].output, 80);
+	},
+
 	async "a failed save is made up for, or reported"() {
 		for (const [failures, errorText] of /** @type {const} */ ([[2, undefined], [9, "The reply could not be saved."]])) {
 			let saves = 0;
