@@ -54,6 +54,9 @@ func (q *question) answerLocked(command *Command, unique bool) (ack []byte) {
 	if answer.Text != "" {
 		given["text"] = answer.Text
 	}
+	if answer.Values != nil {
+		given["values"] = answer.Values
+	}
 	if len(encode(answer.Text)) > maxCopyBytes {
 		given["text"] = fmt.Sprintf("%.*s…", cutCopyRunes, answer.Text)
 	}
@@ -98,10 +101,14 @@ func (q *question) answerIn(command value) (Answer, error) {
 			return Answer{}, err
 		}
 	}
-	if hasValues {
-		return Answer{}, errors.New("the question takes no values")
+	if q.fields != nil && a.Option == "" && (hasValues || a.Text == "") {
+		a.Option = "allow"
 	}
-	return q.interpret(a)
+	a, err := q.interpret(a)
+	if err != nil {
+		return Answer{}, err
+	}
+	return a.withValues(q.fields, member)
 }
 
 func hasTwoSpellings(v value, names ...string) bool {
@@ -157,7 +164,7 @@ func (q *question) interpret(a Answer) (Answer, error) {
 		switch {
 		case named >= 0:
 			a = Answer{Option: q.Options[named]}
-		case q.kind == "permission":
+		case q.kind == "permission", q.kind == "form":
 			a.Option = "deny"
 		case q.Text && strings.EqualFold(a.Text, "deny"):
 			a = Answer{Option: "deny"}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/digest"
+	"github.com/sluice-relay/sluice/codec/form"
 )
 
 const (
@@ -24,6 +25,10 @@ type Question struct {
 	Prompt  string
 	Options []string // up to 16 answers to choose from
 	Text    bool     // ask for free text instead
+	// Fields are 1 to 16 values that an Allow must give. They exclude Options and Text.
+	Fields []Field
+	// Labels has the texts to show for options, by their IDs, such as {"allow": "Pay"}.
+	Labels map[string]string
 	// From names the only grants that may answer. Nil lets anybody answer, and any other
 	// empty list is a usage error.
 	From []string
@@ -55,7 +60,10 @@ type Answer struct {
 	Allowed bool // Option is "allow"
 	Option  string
 	Text    string
-	By      string // the sender's grant, verified by the relay; empty if it has named none
+	// Values has a checked string, float64 or bool for each of [Question.Fields]. It is nil
+	// unless the answer is allowed.
+	Values map[string]any
+	By     string // the sender's grant, verified by the relay; empty if it has named none
 }
 
 // question is a Question that has been asked.
@@ -64,6 +72,7 @@ type question struct {
 	Question
 	session         *Session
 	id, kind        string
+	fields          form.Fields
 	text            []byte
 	digest          string // of its data
 	asked           time.Time
@@ -97,13 +106,17 @@ func (s *Session) Ask(ctx context.Context, asked Question) (Answer, error) {
 	if err := asked.check(); err != nil {
 		return Answer{}, err
 	}
+	w, err := asked.wording()
+	if err != nil {
+		return Answer{}, err
+	}
 	if !c.relay.hasToken() {
 		return Answer{}, errNoToken
 	}
 	if asked.Key != "" {
-		return s.askKept(ctx, asked)
+		return s.askKept(ctx, asked, w)
 	}
-	q, err := s.newQuestion(asked)
+	q, err := s.newQuestion(asked, w)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -166,6 +179,8 @@ func (asked Question) check() error {
 		return usage("a question needs a prompt, and its timeout cannot be negative")
 	case asked.Text && len(asked.Options) > 0:
 		return usage("a question has options or takes text, not both")
+	case asked.Fields != nil && (asked.Text || len(asked.Options) > 0):
+		return usage("a question with fields has no options, and takes no text")
 	case len(distinct) != len(asked.Options), len(distinct) > maxOptions, slices.Contains(distinct, ""):
 		return usage("a question has up to %d options, which are distinct and not empty", maxOptions)
 	case slices.Contains(asked.From, ""), slices.Contains(asked.From, "*"):
@@ -184,32 +199,45 @@ func (asked Question) check() error {
 	return nil
 }
 
-// wording returns the data that a person decides on, and the IDs of its options.
-func (asked Question) wording() (data object, ids []string) {
-	data = object{"kind": "input", "prompt": asked.Prompt}
-	ids = asked.Options
-	labels := ids
-	if !asked.Text && len(ids) == 0 {
-		data["kind"] = "permission"
-		ids = []string{"allow", "deny"}
-		labels = []string{"Allow", "Deny"}
-	}
-	var options []object
-	for i, id := range ids {
-		options = append(options, object{"id": id, "label": labels[i]})
-	}
-	if options != nil {
-		data["options"] = options
-	}
-	return data, ids
+// wording is what a person decides on.
+type wording struct {
+	data    object
+	options []string    // their IDs
+	fields  form.Fields // nil unless it is a form
 }
 
-func (s *Session) newQuestion(asked Question) (q *question, err error) {
+func (asked Question) wording() (w wording, err error) {
+	w = wording{data: object{"kind": "input", "prompt": asked.Prompt}, options: asked.Options}
+	labels := w.options
+	if !asked.Text && len(w.options) == 0 {
+		w.data["kind"] = "permission"
+		w.options = []string{"allow", "deny"}
+		labels = []string{"Allow", "Deny"}
+	}
+	for id, label := range asked.Labels {
+		if label == "" || !slices.Contains(w.options, id) {
+			return w, usage("Labels takes texts that are not empty for the question's own options, unlike that for %.100q", id)
+		}
+	}
+	var options []object
+	for i, id := range w.options {
+		options = append(options, object{"id": id, "label": cmp.Or(asked.Labels[id], labels[i])})
+	}
+	if options != nil {
+		w.data["options"] = options
+	}
+	if asked.Fields != nil {
+		w.fields, err = addFields(w.data, asked.Fields)
+	}
+	return w, err
+}
+
+func (s *Session) newQuestion(asked Question, w wording) (q *question, err error) {
 	asked.Timeout = cmp.Or(asked.Timeout, time.Hour)
-	members, ids := asked.wording()
-	asked.Options = ids
+	asked.Options = w.options
+	members := w.data
 	q = &question{
-		Question: asked, session: s, id: s.client.newID(), kind: members["kind"].(string), asked: time.Now(),
+		Question: asked, session: s, id: s.client.newID(), kind: members["kind"].(string), fields: w.fields, asked: time.Now(),
 		confirmed: make(chan struct{}), done: make(chan struct{}),
 	}
 	expires := q.asked.Add(q.Timeout).Add(time.Second - 1).UTC() // rounded up
@@ -289,13 +317,18 @@ func (c *Client) questionsLocked() []*question {
 	return slices.SortedFunc(maps.Values(c.questions), func(a, b *question) int { return cmp.Compare(a.index, b.index) })
 }
 
-// withdrawLocked aborts the session's replies and withdraws its questions, but not those
-// of a successor.
+// withdrawLocked aborts the session's replies, withdraws its questions and cancels its runs,
+// but not those of a successor.
 func (s *Session) withdrawLocked(why string) {
 	s.client.abortLocked(s.name, func(w *ReplyWriter) bool { return w.session == s })
 	for _, q := range slices.Clone(s.client.asking[s.name]) {
 		if q.session == s {
 			q.resolveLocked("dismissed", nil, Answer{}, withdrawn(why))
+		}
+	}
+	for _, r := range slices.Clone(s.client.runs[s.name]) {
+		if r.session == s {
+			r.shutDownLocked(why)
 		}
 	}
 }

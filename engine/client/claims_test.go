@@ -49,8 +49,12 @@ func TestTheRelayNeverHasToDropAClaim(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	q, err := c.Session("waiting").newQuestion(Question{Prompt: "Go on?"})
+	q, err := c.Session("waiting").newQuestion(Question{Prompt: "Go on?"}, wording{data: object{"kind": "input"}})
 	if err := errors.Join(err, q.publish(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	running := &Run{session: c.Session("running"), id: "r", cancel: func(error) {}}
+	if err := running.start(t.Context(), ""); err != nil {
 		t.Fatal(err)
 	}
 	late := c.Session("late")
@@ -71,7 +75,7 @@ func TestTheRelayNeverHasToDropAClaim(t *testing.T) {
 			t.Fatalf("%d claims after %s", len(claims), p.text)
 		}
 	}
-	if claims["late"] || len(claims) != c.open.Len() {
+	if claims["late"] || !claims["running"] || len(claims) != c.open.Len() {
 		t.Errorf("%d claims for %d open sessions", len(claims), c.open.Len())
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -31,9 +32,9 @@ type Options struct {
 	// error rejects the command. The context ends with Close.
 	Commands map[string]func(context.Context, Command) error
 	// OnProblem gets what no call is waiting for: the start of an outage, a refused
-	// event, a backlog behind a slow link or a rate limit, or a handler's panic. It runs
-	// on a goroutine of its own, one call at a time, so it may block. Its panic is logged.
-	// The default is slog.Warn.
+	// event, a backlog behind a slow link or a rate limit, usage that would not count, or
+	// a handler's panic. It runs on a goroutine of its own, one call at a time, so it may
+	// block. Its panic is logged. The default is slog.Warn.
 	OnProblem func(error)
 	// MaxPending bounds the bytes of unconfirmed events. The default is 8 MiB.
 	MaxPending int
@@ -70,6 +71,7 @@ type Client struct {
 	sessions
 	questions map[string]*question      // the open ones, by id
 	asking    map[string][]*question    // the same, by their session's name
+	runs      map[string][]*Run         // the open ones, by their session's name
 	writers   map[string][]*ReplyWriter // the open ones, by their session's name
 	joining   map[string][]*ReplyWriter // those with waiting text, the oldest text first
 	acks      memory[*[]byte]           // an acknowledgement is nil while its handler runs
@@ -77,7 +79,8 @@ type Client struct {
 	handled   chan struct{}             // closed when no handler runs any more
 
 	// Atomic.
-	ids atomic.Uint64
+	ids           atomic.Uint64
+	warnedOfUsage atomic.Bool
 }
 
 // Connect chooses the relay's address and token. It does not use the network: the
@@ -108,7 +111,7 @@ func Connect(o Options) (*Client, error) {
 		options: o, relay: r, host: cmp.Or(host, "localhost"), idPrefix: rand.Text()[:16] + "-",
 		wake: make(chan struct{}, 1), inbox: make(chan job, maxWaitingCommands),
 		queue:     queue{changed: make(chan struct{}), flushes: map[*waiter]struct{}{}},
-		questions: map[string]*question{}, asking: map[string][]*question{},
+		questions: map[string]*question{}, asking: map[string][]*question{}, runs: map[string][]*Run{},
 		writers: map[string][]*ReplyWriter{}, joining: map[string][]*ReplyWriter{},
 		problems: &problems{callback: o.OnProblem}, acks: memory[*[]byte]{limit: maxRememberedCommands},
 	}
@@ -117,7 +120,7 @@ func Connect(o Options) (*Client, error) {
 	return c, nil
 }
 
-// Close ends open replies, questions, reads and commands, flushes and disconnects. Of a
+// Close ends open replies, questions, runs, reads and commands, flushes and disconnects. Of a
 // question with a key it ends only the wait.
 // It releases everything even if it returns the error of [Client.Flush]. A context
 // that has ended prevents the flush; see [context.WithoutCancel]. A second call does
@@ -135,6 +138,11 @@ func (c *Client) Close(ctx context.Context) error {
 		c.abortLocked(name, func(*ReplyWriter) bool { return true })
 	}
 	dismissLocked(c.questionsLocked(), nil, withdrawn("the client was closed"))
+	for _, runs := range c.runs {
+		for _, r := range slices.Clone(runs) {
+			r.shutDownLocked("the client was closed")
+		}
+	}
 	stopLink := c.stopLink
 	c.mu.Unlock()
 	if stopLink == nil {

@@ -6,6 +6,7 @@
 // renews tokens by itself. [Client.Follow] resumes from its cursor, drops
 // repeats and reports gaps. [Client.Watch] keeps a table of the sessions up to date.
 // [Session.Release] lets another worker take a session over.
+// [Session.Run] publishes the start and end of a turn, and lets a Stop cancel it.
 // [Session.Reply] streams text, and [Replies] puts it together again.
 // With [Question.Key], the relay keeps a question while no worker runs.
 //
@@ -14,11 +15,11 @@
 // metadata. The queue is in memory: to keep events, call [Client.Close] or
 // [Client.Flush] before the program exits.
 //
-// The package imports only the standard library, coder/websocket, codec/digest and the
-// packages below it, and so nothing of the relay.
+// The package imports only the standard library, coder/websocket, codec/digest, codec/form
+// and the packages below it, and so nothing of the relay.
 //
-// Thread rule: any goroutine may use a Client, a Session or a ReplyWriter. One mutex
-// guards all their state, and is never held during I/O or a callback.
+// Thread rule: any goroutine may use a Client, a Session, a Run or a ReplyWriter. One
+// mutex guards all their state, and is never held during I/O or a callback.
 //
 // Invariants:
 //

@@ -29,7 +29,8 @@ type Command struct {
 // job is a command on its way to its handler.
 type job struct {
 	Command
-	ack *[]byte // guarded by Client.mu; set already if a cancel has stopped a question
+	ack  *[]byte // guarded by Client.mu; set already if a cancel has stopped a question
+	runs []*Run  // that it stops if the handler accepts it
 }
 
 // receive acts on a command once, and repeats the acknowledgement to its retries
@@ -52,8 +53,8 @@ func (c *Client) receive(command Command) {
 		}
 		return
 	}
-	stopped := c.stoppedLocked(e)
-	j := job{command, new([]byte)}
+	stopped, runs := c.stoppedLocked(e)
+	j := job{command, new([]byte), runs}
 	hasHandler := c.options.Commands[e.Type] != nil
 	q := c.questions[e.Subject]
 	switch {
@@ -61,9 +62,10 @@ func (c *Client) receive(command Command) {
 		*j.ack = q.answerLocked(&command, form != nil)
 	case form == nil:
 		*j.ack = command.rejectLocked("invalid", "the command repeats a member's name", nil)
-	case len(stopped) > 0:
+	case len(stopped) > 0, slices.ContainsFunc(runs, (*Run).isAskingKeptLocked), len(runs) > 0 && !hasHandler:
 		*j.ack = command.acceptLocked()
 		dismissLocked(stopped, &command, withdrawn("somebody has stopped the session"))
+		stopRunsLocked(runs, &command)
 		if hasHandler {
 			c.offer(j)
 		}
@@ -81,16 +83,17 @@ func (c *Client) receive(command Command) {
 	c.acks.remember(e, j.ack)
 }
 
-// stoppedLocked returns the questions that a command withdraws. The Stop of one run
+// stoppedLocked returns the questions and runs that a command is meant to end. The Stop of one run
 // spares only those that name another (R3401).
-func (c *Client) stoppedLocked(command *Event) []*question {
+func (c *Client) stoppedLocked(command *Event) (questions []*question, runs []*Run) {
 	if command.Type != typeCancel {
-		return nil
+		return nil, nil
 	}
 	isForRun := command.Run != "" && value(command.Data).text("scope") == "run"
-	return slices.DeleteFunc(slices.Clone(c.asking[command.Session]), func(q *question) bool {
-		return isForRun && q.Run != "" && q.Run != command.Run
-	})
+	isSpared := func(run string) bool { return isForRun && run != "" && run != command.Run }
+	questions = slices.DeleteFunc(slices.Clone(c.asking[command.Session]), func(q *question) bool { return isSpared(q.Run) })
+	runs = slices.DeleteFunc(slices.Clone(c.runs[command.Session]), func(r *Run) bool { return isSpared(r.id) })
+	return questions, runs
 }
 
 // repeatLocked queues an acknowledgement again. It may be older than its name's open
@@ -124,6 +127,7 @@ func (c *Client) runHandlers() {
 				*j.ack = j.rejectLocked("refused", err.Error(), nil)
 			default:
 				*j.ack = j.acceptLocked()
+				stopRunsLocked(j.runs, &j.Command)
 			}
 			c.mu.Unlock()
 		}

@@ -13,11 +13,10 @@ import (
 )
 
 // askKept is [Session.Ask] for a checked question with a key.
-func (s *Session) askKept(ctx context.Context, asked Question) (Answer, error) {
+func (s *Session) askKept(ctx context.Context, asked Question, w wording) (Answer, error) {
 	c := s.client
-	data, options := asked.wording()
 	q := kept.Question{
-		Session: s.name, Key: asked.Key, Agent: c.options.Agent, Data: data, Capture: asked.Capture, Attributes: object{},
+		Session: s.name, Key: asked.Key, Agent: c.options.Agent, Data: w.data, Capture: asked.Capture, Attributes: object{},
 		From: asked.From, Timeout: asked.Timeout, NoWait: asked.NoWait, Repeatable: asked.Repeatable,
 	}
 	for name, text := range s.origin.Load().attributes {
@@ -33,7 +32,10 @@ func (s *Session) askKept(ctx context.Context, asked Question) (Answer, error) {
 	switch result.State {
 	case kept.Answered:
 		answer := Answer{Allowed: result.Answer.Option == "allow", Option: result.Answer.Option, Text: result.Answer.Text, By: result.By}
-		return answer.among(options, result.By)
+		if answer, err = answer.withValues(w.fields, value(result.Answer.Values)); err != nil {
+			return Answer{}, failure(KindRefused, "invalid", "the relay's answer does not fit the question: %w", err)
+		}
+		return answer.among(w.options, result.By)
 	case kept.Open:
 		kind = KindPending
 		reason = KindPending

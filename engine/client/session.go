@@ -140,7 +140,8 @@ func (s *Session) Name() string { return s.name }
 //
 // If the queue is full, Emit waits until ctx ends, or fails with [KindFull] after
 // [Options.Timeout] without progress. With [Options.FailWhenFull] it fails at once. The
-// relay validates the event later, and [Client.Flush] reports a refusal.
+// relay validates the event later, and [Client.Flush] reports a refusal. The first event with
+// usage that the relay would not count goes to [Options.OnProblem] too; see [Run.Usage].
 func (s *Session) Emit(ctx context.Context, typ string, data any, attributes ...Attributes) (id string, err error) {
 	if err := checkEventType(typ); err != nil {
 		return "", err
@@ -154,24 +155,30 @@ func (s *Session) Emit(ctx context.Context, typ string, data any, attributes ...
 	if p.text, err = s.draft(p.id, typ, data, all); err != nil {
 		return "", err
 	}
+	c.checkUsage(p)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := c.roomLocked(ctx, len(p.text)+positionBytes, !c.options.FailWhenFull); err != nil {
 		return "", err
 	}
+	s.emitLocked(p, all)
+	return p.id, nil
+}
+
+// emitLocked queues a caller's draft, for which there is room.
+func (s *Session) emitLocked(p pending, attributes Attributes) {
 	if !s.foreign {
 		s.emitted = true
 		s.sent = nil
 	}
-	s.noteLocked(typ)
-	if endsRun(typ) {
-		c.endRunLocked(s.name, all.run())
+	s.noteLocked(p.typ)
+	if endsRun(p.typ) {
+		s.client.endRunLocked(s.name, attributes.run())
 	}
 	s.pushLocked(p)
-	if typ == typeEnded {
+	if p.typ == typeEnded {
 		s.closeLocked()
 	}
-	return p.id, nil
 }
 
 // sendLocked queues an event that another emitter has numbered.
@@ -223,6 +230,7 @@ func (c *Client) endRunLocked(name, run string) {
 	if run == "" {
 		return
 	}
+	c.forgetRunLocked(name, run)
 	c.abortLocked(name, func(w *ReplyWriter) bool { return w.run == run })
 	asking := slices.DeleteFunc(slices.Clone(c.asking[name]), func(q *question) bool { return q.Run != run })
 	dismissLocked(asking, nil, withdrawn("its run has ended"))

@@ -56,8 +56,9 @@ type Result struct {
 	Session   string    `json:"session"` // the question's own
 	ExpiresAt time.Time `json:"expires_at"`
 	Answer    struct {
-		Option string `json:"option"`
-		Text   string `json:"text"`
+		Option string          `json:"option"`
+		Text   string          `json:"text"`
+		Values json.RawMessage `json:"values"`
 	} `json:"answer"`
 	By string `json:"by"`
 }

@@ -15,7 +15,7 @@ func TestClientBuildsOnlyItsWebSocketLibrary(t *testing.T) {
 		t.Fatalf("go list: %v\n%s", err, out)
 	}
 	for name := range strings.FieldsSeq(string(out)) {
-		if !within(name, client) && name != module+"/codec/digest" && !within(name, "github.com/coder/websocket") {
+		if !within(name, client) && name != module+"/codec/digest" && name != module+"/codec/form" && !within(name, "github.com/coder/websocket") {
 			t.Errorf("an importer of engine/client builds %s", name)
 		}
 	}

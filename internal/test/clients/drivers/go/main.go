@@ -52,6 +52,18 @@ type request struct {
 	Aborted                 bool
 	Items                   []client.Item
 	Since                   time.Time
+	Fields                  []client.Field
+	Labels                  map[string]string
+	Steps                   []request
+	Swallow                 bool
+	Events                  int
+	ByHand                  bool `json:"by_hand"`
+	Usage                   struct {
+		Model, Currency string
+		InputTokens     int64 `json:"input_tokens"`
+		OutputTokens    int64 `json:"output_tokens"`
+		Cost            float64
+	}
 }
 
 type driver struct {
@@ -115,7 +127,7 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 	case "connect":
 		return nil, d.connect(r)
 	case "emit":
-		return d.emit(ctx, r)
+		return emit(ctx, d.session(r), r)
 	case "session":
 		s, err := d.client.OpenSession(r.Session, client.SessionOptions{Shared: r.Shared, Epoch: r.Epoch, Source: r.Source, Attributes: r.Attributes})
 		if err == nil && r.As != "" {
@@ -132,12 +144,11 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 	case "close":
 		return nil, d.client.Close(ctx)
 	case "ask":
-		a, err := d.session(r).Ask(ctx, client.Question{
-			Prompt: r.Prompt, Options: r.Options, Text: r.Text, From: r.From, Capture: r.Capture, Timeout: r.Timeout,
-			Addressed: r.Addressed, DigestOptional: r.DigestOptional, Run: r.Run, Step: r.Step, Cause: r.Cause,
-			Key: r.Key, NoWait: r.Wait != nil && !*r.Wait, Repeatable: r.Repeatable,
-		})
-		return object{"allowed": a.Allowed, "option": a.Option, "text": a.Text, "by": a.By}, err
+		return ask(ctx, d.session(r), r)
+	case "run":
+		return run(ctx, d.session(r), r)
+	case "runs":
+		return nil, runMany(ctx, d.session(r), r)
 	case "withdraw":
 		return d.session(r).Withdraw(ctx, r.Key)
 	case "abort":
@@ -230,9 +241,23 @@ func (d *driver) session(r request) *client.Session {
 	return d.client.Session(r.Session)
 }
 
+// publisher is a session or a run.
+type publisher interface {
+	Emit(context.Context, string, any, ...client.Attributes) (string, error)
+	Ask(context.Context, client.Question) (client.Answer, error)
+}
+
+func ask(ctx context.Context, s publisher, r request) (any, error) {
+	a, err := s.Ask(ctx, client.Question{
+		Prompt: r.Prompt, Options: r.Options, Text: r.Text, From: r.From, Capture: r.Capture, Timeout: r.Timeout,
+		Addressed: r.Addressed, DigestOptional: r.DigestOptional, Run: r.Run, Step: r.Step, Cause: r.Cause,
+		Key: r.Key, NoWait: r.Wait != nil && !*r.Wait, Repeatable: r.Repeatable, Fields: r.Fields, Labels: r.Labels,
+	})
+	return object{"allowed": a.Allowed, "option": a.Option, "text": a.Text, "by": a.By, "values": a.Values}, err
+}
+
 // emit returns the last id, or with an error how many events it has emitted.
-func (d *driver) emit(ctx context.Context, r request) (result any, err error) {
-	s := d.session(r)
+func emit(ctx context.Context, s publisher, r request) (result any, err error) {
 	if r.Count == 0 {
 		return s.Emit(ctx, r.Type, r.Data, r.Attributes)
 	}

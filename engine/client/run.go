@@ -1,0 +1,238 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// maxFailureRunes bounds the message in run.failed.
+const maxFailureRunes = 2000
+
+// Run is one turn of an agent, from a prompt to its result. Its methods are those of its
+// session, and put its ID on their events.
+type Run struct {
+	// Immutable after construction.
+	session    *Session
+	id         string
+	attributes Attributes
+	life       context.Context // ends when the run is stopped or over
+	cancel     context.CancelCauseFunc
+
+	// Guarded by Client.mu.
+	keptAsks int      // calls of Ask with a key that are under way
+	stop     *runStop // nil unless it was cancelled
+	ended    bool     // its end is queued
+}
+
+// runStop says why a run was cancelled.
+type runStop struct {
+	by      string   // "control" or "shutdown"
+	command *Command // may be nil
+	err     error
+}
+
+// Run publishes the start of a run, calls work, and publishes the run's end: finished if
+// work returns nil or an error of [KindPending], and otherwise failed. It returns that error.
+// A panic ends the run as failed, and goes on. Open replies and questions end first.
+//
+// A Stop, [Session.Release], the session's end and [Client.Close] cancel the context of work.
+// The run then ends as cancelled, and Run fails with [KindCancelled] whatever work returns.
+// A handler of control.cancel can refuse a Stop unless a question is open.
+// The run also ends as cancelled if work fails after the caller has cancelled ctx.
+func (s *Session) Run(ctx context.Context, prompt string, work func(context.Context, *Run) error) (err error) {
+	r := &Run{session: s, id: s.client.newID()}
+	r.attributes = Attributes{"run": r.id}
+	r.life, r.cancel = context.WithCancelCause(ctx)
+	defer r.cancel(nil)
+	if err := r.start(ctx, prompt); err != nil {
+		return err
+	}
+	hasReturned := false
+	defer func() {
+		if hasReturned {
+			return
+		}
+		cause := recover() // nil after runtime.Goexit
+		_ = r.finish(fmt.Errorf("the work has not returned: %v", cause), false)
+		if cause != nil {
+			panic(cause)
+		}
+	}()
+	err = work(r.life, r)
+	hasReturned = true
+	return r.finish(err, errors.Is(ctx.Err(), context.Canceled))
+}
+
+func (r *Run) start(ctx context.Context, prompt string) (err error) {
+	s, c := r.session, r.session.client
+	data := struct {
+		Trigger string `json:"trigger"`
+		Prompt  string `json:"prompt,omitempty"`
+	}{"user", prompt}
+	p := pending{id: c.newID(), typ: "run.started"}
+	if p.text, err = s.draft(p.id, p.typ, data, r.attributes); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.roomLocked(ctx, len(p.text)+positionBytes, !c.options.FailWhenFull); err != nil {
+		return err
+	}
+	switch {
+	case ctx.Err() != nil:
+		return cancelled(ctx)
+	case s.released:
+		return s.releasedError()
+	}
+	s.emitLocked(p, r.attributes)
+	c.runs[s.name] = append(c.runs[s.name], r)
+	return nil
+}
+
+// finish publishes the end for what the work has returned, and returns the error of Run.
+func (r *Run) finish(err error, isAbandoned bool) error {
+	typ, data := "run.finished", object{}
+	switch e, _ := errors.AsType[*Error](err); {
+	case err == nil:
+	case e != nil && e.Kind == KindPending:
+		data["summary"] = "Waits for an answer."
+	case isAbandoned:
+		typ = "run.cancelled"
+		data["by"] = "shutdown"
+	default:
+		typ = "run.failed"
+		data["reason"] = "error"
+		data["error"] = object{"type": fmt.Sprintf("%T", err), "message": fmt.Sprintf("%.*s", maxFailureRunes, err.Error())}
+	}
+	c := r.session.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r.endLocked(typ, data)
+	if r.stop != nil {
+		return r.stop.err
+	}
+	return err
+}
+
+// endLocked queues the run's only end, even if the queue is full. A stop overrides the given one.
+func (r *Run) endLocked(typ string, data object) {
+	if r.ended {
+		return
+	}
+	s, attributes := r.session, r.attributes
+	s.client.endRunLocked(s.name, r.id)
+	switch {
+	case r.stop != nil && r.stop.command != nil:
+		s.reactLocked("run.cancelled", object{"by": r.stop.by}, attributes, r.stop.command)
+	case r.stop != nil:
+		s.recordLocked("run.cancelled", object{"by": r.stop.by}, attributes)
+	case typ == "run.failed":
+		s.recordLocked(typ, data, maps.Clone(attributes).with("severity", "error"))
+	default:
+		s.recordLocked(typ, data, attributes)
+	}
+}
+
+// stopLocked cancels the work, unless the run is stopped or over.
+func (r *Run) stopLocked(by string, command *Command, why string) {
+	if r.stop == nil && !r.ended {
+		r.stop = &runStop{by, command, failure(KindCancelled, "", "the run was cancelled: %s", why)}
+		r.cancel(r.stop.err)
+	}
+}
+
+// stopRunsLocked applies a Stop that has been accepted.
+func stopRunsLocked(runs []*Run, command *Command) {
+	for _, r := range runs {
+		r.stopLocked("control", command, "somebody has stopped it")
+	}
+}
+
+// shutDownLocked cancels the run, and queues its end without waiting for the work.
+func (r *Run) shutDownLocked(why string) {
+	r.stopLocked("shutdown", nil, why)
+	r.endLocked("", nil)
+}
+
+// forgetRunLocked notes that a run's end is about to be queued, by the client or by the caller.
+func (c *Client) forgetRunLocked(name, id string) {
+	runs := c.runs[name]
+	i := slices.IndexFunc(runs, func(r *Run) bool { return r.id == id })
+	if i < 0 {
+		return
+	}
+	runs[i].ended = true
+	if len(runs) == 1 {
+		delete(c.runs, name)
+	} else {
+		c.runs[name] = slices.Delete(runs, i, i+1)
+	}
+}
+
+// ID returns the attribute "run" of the run's events.
+func (r *Run) ID() string { return r.id }
+
+// Emit is [Session.Emit] for an event of the run.
+func (r *Run) Emit(ctx context.Context, typ string, data any, attributes ...Attributes) (id string, err error) {
+	return r.session.Emit(ctx, typ, data, append(slices.Clip(attributes), r.attributes)...)
+}
+
+// Reply is [Session.Reply] for a message of the run.
+func (r *Run) Reply(o ReplyOptions) (*ReplyWriter, error) {
+	attributes := Attributes{}
+	maps.Copy(attributes, o.Attributes)
+	o.Attributes = attributes.with("run", r.id)
+	return r.session.Reply(o)
+}
+
+// Ask is [Session.Ask] for a question of the run. It fails with [KindCancelled] once the run is
+// stopped or over. A Stop of the run also withdraws a question with a key that Ask is waiting
+// for, and the withdrawal of such a question cancels the run.
+func (r *Run) Ask(ctx context.Context, asked Question) (Answer, error) {
+	if r.life.Err() != nil {
+		return Answer{}, cancelled(r.life)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.life, cancel)()
+	asked.Run = r.id
+	if asked.Key == "" {
+		return r.session.Ask(ctx, asked)
+	}
+	return r.askKept(ctx, asked)
+}
+
+func (r *Run) askKept(ctx context.Context, asked Question) (Answer, error) {
+	s, c := r.session, r.session.client
+	c.mu.Lock()
+	r.keptAsks++
+	c.mu.Unlock()
+
+	answer, err := s.Ask(ctx, asked)
+
+	c.mu.Lock()
+	r.keptAsks--
+	isWithdrawn := hasReason(err, "withdrawn")
+	if isWithdrawn {
+		r.stopLocked("control", nil, "its question was withdrawn")
+	}
+	isStopped := r.stop != nil && r.stop.command != nil
+	c.mu.Unlock()
+	if err == nil || isWithdrawn || !isStopped {
+		return answer, err
+	}
+	if _, err := s.Withdraw(context.WithoutCancel(ctx), asked.Key); err != nil && !hasReason(err, "unknown") {
+		c.problems.report(err)
+	}
+	return Answer{}, cancelled(r.life)
+}
+
+func (r *Run) isAskingKeptLocked() bool { return r.keptAsks > 0 }
+
+func hasReason(err error, reason string) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Reason == reason
+}
