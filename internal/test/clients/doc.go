@@ -14,7 +14,7 @@
 //
 // The operations are those of the API, with its arguments as members and times in
 // milliseconds: connect, session, emit, send, release, flush, close, ask, withdraw, reply,
-// command, sessions, follow and watch. There are these additions:
+// run, command, sessions, follow and watch. There are these additions:
 //
 //   - connect: token_from names a file for a token function to read. commands lists
 //     the types that get the driver's handler. async_problems makes onProblem
@@ -29,6 +29,10 @@
 //   - next takes count items from the iterator that follow or watch has made. An update
 //     has its rows as a list in any order, copied when it was yielded.
 //   - memory collects garbage, and returns the live bytes, or in Python the live blocks.
+//   - run has steps for its work, and returns its id and their results. A step is an emit, ask or
+//     usage, a reply with pieces that stays open, a wait until the run is stopped, or a fail.
+//     With swallow, its error becomes its result.
+//   - runs does count runs, each with a number of events and a usage. With by_hand, it emits all itself.
 //   - abort cancels the ask whose n is target.
 //
 // A driver also prints {"problem":...} for each problem that its client reports, and

@@ -227,8 +227,7 @@ func TestAWaitForAKeptQuestionOutlastsAnOutage(t *testing.T) {
 // Covers R5070.
 func TestAKeptQuestionIsTheSameInEveryLanguage(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {
-		next := slices.IndexFunc(languages, func(l language) bool { return l.name == team.client }) + 2 // node and bun are one client
-		other := languages[next%len(languages)].command(t)
+		other := otherLanguage(t, team.client)
 		team.start()
 		asker := team.join("alice", nil)
 		team.command = other

@@ -66,11 +66,11 @@ func prepare(dir string) (err error) {
 // language is one client, and the way to start its driver.
 type language struct {
 	name    string
-	command func(t *testing.T) []string
+	command func(t testing.TB) []string
 }
 
 var languages = []language{
-	{"go", func(t *testing.T) []string {
+	{"go", func(t testing.TB) []string {
 		must(t, buildGoDriver())
 		return []string{goDriver}
 	}},
@@ -89,8 +89,8 @@ var buildGoDriver = sync.OnceValue(func() error {
 })
 
 // needing returns the command of a driver that "make test-clients" has the program for.
-func needing(command ...string) func(*testing.T) []string {
-	return func(t *testing.T) []string {
+func needing(command ...string) func(testing.TB) []string {
+	return func(t testing.TB) []string {
 		if os.Getenv("SLUICE_CLIENTS") == "" {
 			t.Skip("SLUICE_CLIENTS is not set: run make test-clients")
 		}
@@ -110,7 +110,7 @@ func forEachClient(t *testing.T, test func(t *testing.T, team *team)) {
 	}
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
