@@ -114,9 +114,18 @@ func readResponses(r request) conversation {
 func writeResponses(r reply) {
 	id := r.id("resp")
 	r.event("response.created", object{"response": object{"id": id}})
+	var output []object
 	if !r.isSilent() {
 		content := []object{{"type": "output_text", "text": r.Text}}
-		r.event("response.output_item.done", object{"item": object{"type": "message", "id": r.id("msg"), "role": "assistant", "content": content}})
+		item := object{"type": "message", "id": r.id("msg"), "role": "assistant", "content": content}
+		if r.deltas {
+			item["status"] = "completed"
+			for word := range strings.SplitAfterSeq(r.Text, " ") {
+				r.event("response.output_text.delta", object{"item_id": item["id"], "delta": word})
+			}
+		}
+		output = append(output, item)
+		r.event("response.output_item.done", object{"item": item})
 	}
 	for _, c := range r.Calls {
 		item := object{"call_id": r.id("call"), "name": c.Name}
@@ -128,6 +137,7 @@ func writeResponses(r reply) {
 		if c.Namespace != "" {
 			item["namespace"] = c.Namespace
 		}
+		output = append(output, item)
 		r.event("response.output_item.done", object{"item": item})
 	}
 	u := r.spend(false)
@@ -135,7 +145,11 @@ func writeResponses(r reply) {
 		"input_tokens": u.Input, "output_tokens": u.Output, "total_tokens": u.Input + u.Output,
 		"input_tokens_details": object{"cached_tokens": u.CacheRead},
 	}
-	r.event("response.completed", object{"response": object{"id": id, "usage": usage}})
+	response := object{"id": id, "usage": usage}
+	if r.deltas {
+		response["status"], response["output"] = "completed", output
+	}
+	r.event("response.completed", object{"response": response})
 }
 
 func writeChat(r reply) {

@@ -14,6 +14,10 @@ import (
 
 // Model is an http.Handler. The zero value has no scripts.
 type Model struct {
+	// Deltas makes the Responses API also stream its text, and repeat its output
+	// at the end. OpenAI's libraries read those, and Codex does not.
+	Deltas bool
+
 	ids atomic.Int64
 
 	mu       sync.Mutex
@@ -80,7 +84,7 @@ func (m *Model) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return // the agent has gone
 	}
 	seen := Request{Path: r.URL.Path, Header: r.Header, Body: string(body)}
-	out := reply{w: w, ids: &m.ids}
+	out := reply{w: w, ids: &m.ids, deltas: m.Deltas}
 	vendor, known := apiAt(seen.Path)
 	if !known {
 		m.record(seen)
@@ -133,6 +137,7 @@ type reply struct {
 	spend  func(writesCache bool) Usage
 	model  string
 	stream bool
+	deltas bool
 }
 
 // isSilent reports whether the reply has calls and no text.
