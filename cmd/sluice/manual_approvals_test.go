@@ -57,6 +57,12 @@ func TestManualApprovals(t *testing.T) {
 	r.RunScript("AEP_TOKEN=ada sluice control respond --yes --option allow --session deploy-42")
 	r.Await("allowed by ada", asker)
 
+	r.Start(example("Let the approver change an amount", "js"))
+	asker = r.Last
+	r.StartScript("sluice tail --since all", "Refund order-7?")
+	r.RunScript(`AEP_TOKEN=ada sluice control respond --yes --session order-7 --values '{"euros":80}'`)
+	r.Await("paying 80", asker)
+
 	// Neither the worker nor the relay that were asked see the answer.
 	refund("order-7", "pending")
 	r.Serve(serve)

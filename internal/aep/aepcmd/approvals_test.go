@@ -40,10 +40,17 @@ func startKeptRelay(t *testing.T) keptRelay {
 // ask asks for a permission, or takes it, and returns the question's session. The key is also its project.
 func (r keptRelay) ask(token, key, prompt string, timeout time.Duration) string {
 	r.t.Helper()
+	return r.askWith(token, key, timeout, map[string]any{"kind": "permission", "prompt": prompt})
+}
+
+// askWith is ask for any data with the options allow and deny.
+func (r keptRelay) askWith(token, key string, timeout time.Duration, data map[string]any) string {
+	r.t.Helper()
+	data["options"] = []map[string]string{{"id": "allow"}, {"id": "deny"}}
 	body, _ := json.Marshal(map[string]any{
 		"session": "job", "key": key, "agent": "refunds", "taker": "t", "capture": "full", "timeout_ms": timeout.Milliseconds(),
 		"attributes": map[string]string{"sluiceproject": key},
-		"data":       map[string]any{"kind": "permission", "prompt": prompt, "options": []map[string]string{{"id": "allow"}, {"id": "deny"}}},
+		"data":       data,
 	})
 	response := r.Do(r.t, "POST", r.Bearing("POST", "/questions", "Bearer "+token, string(body), "Content-Type: application/json"))
 	fixture.WantStatusText(r.t, key, response, 200, `"state"`)
@@ -181,6 +188,37 @@ func TestApprovalsKeepTextAsText(t *testing.T) {
 	if row[2] != "'+1" || !strings.HasPrefix(row[5], "'=cmd()") || !strings.HasSuffix(row[5], ";'@x") || row[7] != "'-2+3" || row[9] != "ada" {
 		t.Errorf("the CSV has %q", row)
 	}
+}
+
+// Covers R5052, R5091 and R5092.
+func TestApprovalsShowTheValuesOfAForm(t *testing.T) {
+	r := startKeptRelay(t)
+	r.askWith("worker", "k", time.Hour, map[string]any{
+		"kind": "form", "prompt": "Refund?", "context": json.RawMessage(`{"defaults":{"euros":120,"note":"late\u001b"}}`),
+		"fields": json.RawMessage(`[{"id":"euros","type":"number","max":120,"required":true},{"id":"note","type":"string","required":true}]`),
+	})
+	want := func(text string, parts ...string) {
+		t.Helper()
+		for _, part := range parts {
+			if !strings.Contains(text, part) {
+				t.Errorf("no %q in:\n%s", part, text)
+			}
+		}
+	}
+	for _, answer := range []string{"--option=allow", `--values={"euros":121,"note":"x"}`} {
+		o := sluice.Run(t, nil, []string{"AEP_TOKEN=ada"}, "control", "respond", "--url", r.Addr, "--session", "job", "--yes", answer)
+		want(o.Stderr, "field euros (number, required, max 120)", "initial value: 120", `initial value: late\x1b`)
+		want(o.Stdout, "rejected", `field "euros" must be a number`)
+		if o.Code != exitRejected {
+			t.Errorf("%s: exit %d", answer, o.Code)
+		}
+	}
+	r.wantStates("k:open")
+
+	r.answer("job", "--values", `{"euros":80,"note":"a;=cmd()\u202e"}`)
+	want(r.run("ada", "approvals", "--json"), `"values":{"euros":80,"note":"a;=cmd()`+"\u202e")
+	want(r.run("ada", "approvals"), `  values: {"euros":80,"note":"a;=cmd()\u202e"}`)
+	want(r.run("ada", "approvals", "--csv"), ",text,values,by,", `,allow,,"{""euros"":80,`, `a;'=cmd()\u202e`)
 }
 
 // Covers R5050 and R5052.

@@ -69,6 +69,7 @@ lists the sessions and open questions to choose from. Without --run, cancel stop
 the open run, or the subagents that have outlived the last one.
 Without --attention, respond shows the one open question, with its whole plan or
 diff, and asks. If a form offers it, --option decline refuses to fill it in.
+To allow a form, give --values for all its fields; no initial value stands in.
 With --attention, respond fetches the text that the relay holds under that ID. On a
 terminal, it shows that text and asks, unless you give --yes.
 

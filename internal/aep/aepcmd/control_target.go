@@ -278,7 +278,8 @@ func (a *app) askForAnswer(cmd *cli.Command, q render.Event, conflict bool, o *p
 	if conflict {
 		options = []string{sessions.DenyOption(q)}
 	} else if len(q.Data.List("fields")) > 0 {
-		if options == nil {
+		options = slices.DeleteFunc(options, func(id string) bool { return id == "allow" }) // it needs values
+		if len(options) == 0 {
 			return orderUsage(cmd, fmt.Errorf("the question is a form: answer it with --%s", orderValues))
 		}
 		prompt = "To fill in the form, press Enter and repeat the command with --" + orderValues + ". Or choose"

@@ -43,6 +43,9 @@ func (e Event) Question() (rows []Row, brief bool) {
 	fields := objects(e.Data.List("fields"))
 	for _, f := range fields {
 		rows = append(rows, labelled("field "+f.Text("id")+" ("+traits(f)+")", f))
+		if initial := e.Data.Text("context", "defaults", f.Text("id")); initial != "" {
+			rows = append(rows, Row{Text: "  initial value: " + initial})
+		}
 		for _, choice := range objects(f.List("choices")) {
 			rows = append(rows, choiceRows(choice)...)
 		}

@@ -36,6 +36,7 @@ const maxLines = 25;
 const maxLength = 1500;
 // The adapter begins an incomplete prompt with a warning, for clients that have none of their own.
 const adapterWarning = /^\[WARNING: [a-z ,']{1,60}\] /;
+const [plainSend] = readChoices([{ id: "send", label: "Send" }]);
 const planRequest = "Permission requested: ExitPlanMode";
 
 /** @type {WeakMap<HTMLElement, {event: AgentEvent, conflict: boolean, draft: string}>} what each card was built from, and the name of its draft */
@@ -144,7 +145,10 @@ function build(card, question) {
 	find(".disputed", card).hidden = !conflict;
 
 	const fields = conflict ? [] : readFields(event);
-	const options = conflict ? [denialOf(event)] : readChoices(event.data?.options).filter((option) => fields.length === 0 || declines(option));
+	const offered = conflict ? [denialOf(event)] : readChoices(event.data?.options);
+	const options = offered.filter((option) => fields.length === 0 || declines(option));
+	const allow = fields.length ? offered.find(({ id }) => id === "allow") : undefined;
+	const send = allow ?? plainSend;
 	const refusal = options.find(({ id }) => id === "deny" || id === "decline");
 	const isChoice = fields.length === 0 && options.length > 0;
 	const [reply, reason] = [control(".reply", card), control(".reason input", card)];
@@ -156,6 +160,7 @@ function build(card, question) {
 	if (fields.length === 1 && prompt.ask && `: ${fields[0].label}`.endsWith(`: ${prompt.ask}`)) find(".ask", card).hidden = true; // the field says it
 	reply.hidden = fields.length + options.length > 0;
 	find(".inputs", card).hidden = isChoice;
+	showLabel(find(".send", card), send);
 	find(".send", card).hidden = control(".send", card).disabled = isChoice;
 	find(".reason", card).hidden = !refusal || event.data?.no_reason === true;
 	fillIn(find("form", card), draftOf(draft));
@@ -165,8 +170,8 @@ function build(card, question) {
 	find("form", card).onsubmit = (submitted) => {
 		submitted.preventDefault();
 		const values = fields.length ? readValues(find(".fields", card), fields) : undefined;
-		if (values) consent("Send", { values });
-		else if (!reply.hidden && reply.value.trim()) consent("Send", { text: reply.value });
+		if (values) consent(send.name, allow ? { option: allow.id, values } : { values });
+		else if (!reply.hidden && reply.value.trim()) consent(send.name, { text: reply.value });
 	};
 	reason.onkeydown = (pressed) => {
 		if (pressed.key !== "Enter") return;

@@ -14,22 +14,33 @@ const verbs = new Map([["allow", "Allowed"], ["deny", "Denied"], ["decline", "De
 const keptEnds = new Map([["withdrawn", "Withdrawn"], ["void", "Voided"], ["expired", "Expired"]]);
 
 /** Returns the name of the chosen option, if there is one. A wider allow keeps its whole label. @param {AgentEvent} asked @param {AgentEvent | undefined} answer */
-export function chosen(asked, answer) {
+function chosen(asked, answer) {
 	const id = text(record(answer?.data?.answer).option);
 	const option = readChoices(asked.data?.options).find((one) => one.id === id);
 	const name = (widerAllows.has(id) ? option?.label : option?.name) ?? id;
 	return readCodeSpans(name).map((span) => span.text).join("");
 }
 
-/** Lists a form's values under their labels. @param {AgentEvent} asked @param {unknown} values */
+/** Lists a form's values under their labels, in the order of its fields. @param {AgentEvent} asked @param {unknown} values */
 function filledIn(asked, values) {
 	const fields = new Map(readFields(asked).map((field) => [field.id, field]));
-	return Object.entries(record(values)).map(([id, value]) => {
+	const order = [...fields.keys()];
+	return Object.entries(record(values)).sort(([a], [b]) => order.indexOf(a) - order.indexOf(b)).map(([id, value]) => {
 		const field = fields.get(id);
 		const given = [value].flat().map((one) => (typeof one === "string" ? one : JSON.stringify(one)));
 		const labels = given.map((one) => field?.choices.find((choice) => choice.id === one)?.name ?? one);
 		return `${field?.name ?? id} = ${labels.join(", ")}`;
 	});
+}
+
+/** @param {string[]} parts */
+const inBrief = (parts) => excerpt(parts.filter(Boolean).join("; ").replace(/\s+/g, " "));
+
+/** Returns the chosen option, with the values that go with it. @param {AgentEvent} asked @param {AgentEvent} answer */
+export function describeChoice(asked, answer) {
+	const option = chosen(asked, answer);
+	const values = option && inBrief(filledIn(asked, record(answer.data?.answer).values));
+	return values ? `${option} (${values})` : option;
 }
 
 /** @param {AgentEvent} asked @param {Ending} ending */
@@ -40,8 +51,7 @@ function describeAnswer(asked, ending) {
 	const reach = widerAllows.get(text(answer.option));
 	const who = verified(answered ?? ending["attention.resolved"]) || answerer(answered);
 	const said = text(answer.text) && `“${text(answer.text)}”`;
-	const parts = [!verb && chosen(asked, answered), said, ...filledIn(asked, answer.values)].filter(Boolean);
-	const what = excerpt(parts.join("; ").replace(/\s+/g, " "));
+	const what = inBrief([verb ? "" : chosen(asked, answered), said, ...filledIn(asked, answer.values)]);
 	return `${verb ?? (reach ? `Allowed ${reach}` : "Answered")}${who && ` ${who}`}${what && `: ${what}`}`;
 }
 

@@ -14,6 +14,7 @@ const yesOrNo = readChoices([{ id: "true", label: "Yes" }, { id: "false", label:
 
 /** @param {AgentEvent} event */
 export function readFields({ data }) {
+	const defaults = record(record(data?.context).defaults);
 	return list(data?.fields).map(record).filter((field) => text(field.id)).map((field, i) => {
 		const [id, type, label] = [text(field.id), text(field.type), text(field.label)];
 		const choices = type === "boolean" ? yesOrNo : type === "select" ? readChoices(field.choices) : [];
@@ -21,6 +22,7 @@ export function readFields({ data }) {
 			id, type, choices, ...readLabel(label && label !== String(i + 1) ? label : capital(id)),
 			required: field.required === true, multi: type === "select" && field.multi === true,
 			typed: choices.length === 0 || (type === "select" && field.other === true), min: field.min, max: field.max,
+			initial: ["string", "number", "boolean"].includes(type) && typeof defaults[id] === type ? String(defaults[id]) : undefined,
 		};
 	});
 }
@@ -41,6 +43,7 @@ export function showFields(parent, fields) {
 		typed.ariaLabel = field.choices.length ? "Other" : visible(field.label);
 		typed.placeholder = field.choices.length ? "Other" : "";
 		if (field.type === "number") Object.assign(typed, { type: "number", step: "any" });
+		if (field.initial !== undefined) showInitial(element, field.typed, field.initial);
 		if (typeof field.min === "number") typed.min = String(field.min);
 		if (typeof field.max === "number") typed.max = String(field.max);
 		element.oninput = ({ target }) => {
@@ -54,13 +57,21 @@ export function showFields(parent, fields) {
 	});
 }
 
+/** @param {HTMLElement} element @param {boolean} isTyped @param {string} initial */
+function showInitial(element, isTyped, initial) {
+	if (isTyped) inputs(".typed", element)[0].value = visible(initial);
+	else for (const input of inputs(".choices input", element)) input.checked = input.value === initial;
+}
+
 /** @param {HTMLElement} element @param {Field} field */
 function valueOf(element, field) {
 	const given = [...inputs(":checked", element), ...inputs(".typed", element)].map((input) => input.value).filter((value) => value.trim());
 	if (given.length === 0) return undefined;
 	if (field.multi) return given;
 	if (field.type === "boolean") return given[0] === "true";
-	return field.type === "number" ? Number(given[0]) : given[0];
+	if (field.type === "number") return Number(given[0]);
+	// An input cannot hold a line break, so an initial text is shown with escapes.
+	return field.initial && given[0] === visible(field.initial) ? field.initial : given[0];
 }
 
 /** Says why a field's value cannot be sent, or returns "". @param {Field} field @param {unknown} value */

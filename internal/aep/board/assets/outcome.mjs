@@ -3,7 +3,7 @@
 import { addresseesText } from "./addressees.mjs";
 import { isInDoubt } from "./commands.mjs";
 import { inConflict } from "./consent.mjs";
-import { chosen, describeEnding } from "./ending.mjs";
+import { describeChoice, describeEnding } from "./ending.mjs";
 import { takesCommand } from "./prompt.mjs";
 import { endingOf, isAddressedToOthers } from "./questions.mjs";
 import { codingTools, isForOthers, relay } from "./rows.mjs";
@@ -45,7 +45,7 @@ function closed(question) {
 	if (mine && isKept(question.event.session) && ending["attention.answered"]) return { tone: resolved?.sluicereason ? "warn" : "good", text: words };
 	const isEffective = resolved && (resolved.data?.resolution ?? "answered") === "answered";
 	if (mine && isEffective) {
-		const option = chosen(question.event, mine.event);
+		const option = describeChoice(question.event, mine.event);
 		return { tone: "good", text: `Your answer has taken effect${option && `: ${option}`}.` };
 	}
 	if (mine && !resolved && !ending["attention.timeout"]) return accepted;

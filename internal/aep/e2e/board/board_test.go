@@ -72,6 +72,7 @@ func revokeBlue(t *testing.T, access string) {
 
 // Covers R1140, R1539, R1543, R1633, R1643, R1742, R1750, R1751, R1753, R1754 and R1755.
 // Covers R2160, R2161, R2162, R2163, R2164, R2165, R2166, R2167, R2168, R2169 and R2170.
+// Covers R5092.
 func TestBoard(t *testing.T) {
 	browsers := openBrowsers(t)
 	modules := nodetest.BrowserDriver.Modules(t)
@@ -225,6 +226,9 @@ func TestBoard(t *testing.T) {
 	run("anUntakenAllowExpires", access, "SLUICE_HISTORY=64MiB")                    // R5083
 	run("aRevokedAllowIsVoid", testrelay.Access(t, grants), "SLUICE_HISTORY=64MiB") // R5083
 	run("aLowCeilingOnlyDeniesKeptQuestions", access, "SLUICE_HISTORY=64MiB")       // R5022, R5083
+
+	run("anAmountIsCorrected", access, "SLUICE_HISTORY=64MiB") // R1753, R5090, R5092
+	run("optionsBearTheirLabels", access)                      // R5092
 
 	run("typedTextStays", access)
 	run("undeliveredInstructionsReturn", access) // R2160

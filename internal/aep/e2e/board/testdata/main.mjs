@@ -8,6 +8,7 @@ import * as conversation from "./conversation.mjs";
 import * as crowd from "./crowd.mjs";
 import * as demo from "./demo.mjs";
 import * as fleet from "./fleet.mjs";
+import * as forms from "./forms.mjs";
 import * as holes from "./holes.mjs";
 import * as inbox from "./inbox.mjs";
 import * as kept from "./kept.mjs";
@@ -29,7 +30,7 @@ import * as work from "./work.mjs";
 import * as writing from "./writing.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...calls, ...cards, ...chat, ...conversation, ...crowd, ...demo, ...fleet, ...holes, ...inbox, ...kept, ...lastwords, ...mine, ...notify, ...paging, ...pieces, ...reported, ...runs, ...signout, ...slow, ...trust, ...upgrade, ...usage, ...work, ...writing };
+const scenarios = { ...access, ...calls, ...cards, ...chat, ...conversation, ...crowd, ...demo, ...fleet, ...forms, ...holes, ...inbox, ...kept, ...lastwords, ...mine, ...notify, ...paging, ...pieces, ...reported, ...runs, ...signout, ...slow, ...trust, ...upgrade, ...usage, ...work, ...writing };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {

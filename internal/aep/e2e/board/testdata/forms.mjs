@@ -1,0 +1,79 @@
+// Scenarios for questions with fields and labels, which the JavaScript client asks.
+import assert from "node:assert/strict";
+import { relay } from "./setup.mjs";
+import { awaitText, button, checkAccessible, openBoard, press } from "./tab.mjs";
+
+/** @import {Page} from "./tab.mjs" */
+
+async function connectClient() {
+	const source = await (await fetch(`${relay}/client.mjs`)).text();
+	const client = await import(`data:text/javascript,${encodeURIComponent(source)}`);
+	return client.connect({ url: relay, token: "secret-blue", agent: "refunds" });
+}
+
+/** @param {Page} page @param {string} prompt */
+const cardOf = (page, prompt) => page.locator(".question:visible", { hasText: prompt });
+
+const note = "Late.\nSorry <b>again</b>";
+const fields = [
+	{ id: "euros", type: "number", label: "Euros", default: 120, min: 1, max: 120 },
+	{ id: "note", type: "string", label: "Note", default: note },
+	{ id: "mail", type: "boolean", label: "Send a mail", default: false },
+];
+
+export async function anAmountIsCorrected() {
+	const sluice = await connectClient();
+	for (const key of [undefined, "order-7"]) {
+		const name = key ?? "live";
+		const asking = sluice.session(name).ask(`Refund ${name}?`, { fields, ...(key && { key }) });
+		const page = await openBoard(`token=secret-blue&session=${name}`);
+		const card = cardOf(page, `Refund ${name}?`);
+		const euros = card.getByRole("spinbutton", { name: "Euros" });
+		assert.equal(await euros.inputValue(), "120");
+		assert.equal(await card.getByRole("textbox", { name: "Note" }).inputValue(), "Late.\\u000aSorry <b>again</b>");
+		assert.ok(await card.getByRole("radio", { name: "No" }).isChecked());
+		assert.deepEqual(await card.locator(".answers button").allInnerTexts(), ["Deny", "Allow"]);
+		await checkAccessible(page);
+
+		const guest = await openBoard(`token=secret-guest&session=${name}`);
+		assert.equal(await guest.getByRole("spinbutton").inputValue(), "");
+		assert.doesNotMatch(await guest.content(), /Sorry/);
+		await guest.close();
+
+		for (const unfit of ["121", "0", ""]) {
+			await euros.fill(unfit);
+			await press(button(card, "Allow"));
+			assert.equal(await card.locator("input:invalid").count(), 1);
+		}
+		await euros.fill("80");
+		await card.hover(); // keeps the closed card
+		await press(button(card, "Allow"));
+		const { allowed, values } = await asking;
+		assert.deepEqual({ allowed, ...values }, { allowed: true, euros: 80, note, mail: false });
+		const words = "Euros = 80; Note = Late. Sorry <b>again</b>; Send a mail = No";
+		await awaitText(card.locator(".outcome"), words);
+		assert.equal(await card.locator(".problem").innerText(), "");
+		await page.reload();
+		await awaitText(page.locator("#entries"), `Allowed by blue: ${words}`);
+		await page.close();
+	}
+	await sluice.close();
+}
+
+export async function optionsBearTheirLabels() {
+	const sluice = await connectClient();
+	const labels = { allow: "Pay", deny: "Keep" };
+	const plain = sluice.session("a").ask("Plain?", { labels });
+	const form = sluice.session("b").ask("Form?", { labels, fields });
+	const page = await openBoard();
+	for (const prompt of ["Plain?", "Form?"]) {
+		await cardOf(page, prompt).waitFor();
+		assert.deepEqual(await cardOf(page, prompt).locator(".answers button:visible").allInnerTexts(), ["Keep", "Pay"]);
+	}
+	await press(button(cardOf(page, "Plain?"), "Pay"));
+	assert.equal((await plain).allowed, true);
+	await press(button(cardOf(page, "Form?"), "Keep"));
+	const { allowed, values } = await form;
+	assert.deepEqual([allowed, values], [false, undefined]);
+	await sluice.close();
+}
