@@ -40,7 +40,7 @@ var approvalTrials = []trial{
 			{"type of a number", `return «f.Type == "number"»`, "true"},
 			{"type of a string", `return «f.Type == "string"»`, "true"},
 			{"type of a boolean", `return «f.Type == "boolean"»`, "true"},
-			{"length of a string", "«len(v) <= MaxFieldValueBytes»", "true"},
+			{"length of a string", "«len(v) <= MaxStringBytes»", "true"},
 			{"blank string", `«strings.TrimFunc(v, isBlank) != ""»`, "true"},
 			{"unknown constraint", "RejectUnknownMembers(«true»)", "false"},
 			{"default that does not fit", "«!f.fits(initial)»", "false"},
