@@ -14,6 +14,20 @@ const cut = (text) => [...text.slice(0, 4000)].slice(0, 2000).join("");
 
 const ended = new SluiceError("cancelled", "the run has ended");
 
+/** Has the getter of a run's signal. In an object literal, it would cost as much as two events. */
+class Signalled {
+	#signal;
+
+	/** @param {() => AbortSignal} signal */
+	constructor(signal) {
+		this.#signal = signal;
+	}
+
+	get signal() {
+		return this.#signal();
+	}
+}
+
 export class Run {
 	id = newID();
 	/** @type {Set<{key: string}>} the kept questions for which it waits */
@@ -136,16 +150,12 @@ export class Run {
 	#handle() {
 		const session = this.#session;
 		const { id: run } = this;
-		const signal = () => this.#signal();
-		return {
+		return Object.assign(new Signalled(() => this.#signal()), /** @satisfies {Omit<api.Run, "signal">} */ ({
 			id: run,
-			get signal() {
-				return signal();
-			},
 			emit: (type, data, attributes) => session.emit(type, data, attributes ? { ...attributes, run } : { run }),
 			reply: (options) => session.reply({ ...options, attributes: { ...options?.attributes, run } }),
 			ask: (prompt, options) => this.#ask(prompt, options),
 			usage: (usage) => void session.queue(usageType, reportOf(usage), { run, capture: "metadata" }),
-		};
+		}));
 	}
 }
