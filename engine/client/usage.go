@@ -79,6 +79,9 @@ func mentionsUsage(text []byte) bool {
 // readUsage returns a member that only looks like usage, or else whether any member counts.
 func readUsage(data value) (ignored string, counts bool) {
 	for name, member := range data.members() {
+		if string(member) == "null" {
+			continue
+		}
 		switch string(name) {
 		case "inputTokens", "input_tokens", "outputTokens", "output_tokens", "tokens", "usage":
 			return string(name), false

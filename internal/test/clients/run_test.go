@@ -272,6 +272,7 @@ func TestUsageThatWouldNotCountIsReportedOnce(t *testing.T) {
 		{typeUsage, `{"cost":{"total":"0.25","currency":"USD"}}`},
 		{"tool.completed", `{"tool":"cost","result":{"usage":1,"tokens":2}}`},
 		{"run.finished", `{"gen_ai.usage.output_tokens":3,"cost":{"total":1,"currency":"EUR"}}`},
+		{"run.failed", `{"reason":"error","usage":null,"cost":null}`},
 		{"x.shop.order.priced", `{"cost":5,"tokens":1}`},
 	}
 	ignored := []emitted{
