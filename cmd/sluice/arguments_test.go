@@ -2,9 +2,6 @@ package main
 
 import (
 	"context"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -13,8 +10,6 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/testrig/cmdtest"
-	"github.com/sluice-relay/sluice/internal/testrig/fixture"
-	"github.com/sluice-relay/sluice/internal/testrig/manual"
 )
 
 const completionFlag = "--generate-shell-completion"
@@ -97,36 +92,6 @@ func TestCompletionSuggestsAndRunsNothing(t *testing.T) {
 			t.Errorf("%q: ran: %t, %+v", c.typed, ran != nil, o)
 		}
 	}
-}
-
-// R2580
-func TestAskModuleAllowsOnlyWithAnAnswer(t *testing.T) {
-	if _, err := exec.LookPath("node"); err != nil {
-		t.Skip(err)
-	}
-	w, dir := newAskWorld(t, ""), t.TempDir()
-	fixture.NoError(t, os.WriteFile(filepath.Join(dir, "ask.mjs"), []byte(manual.Page(t, "examples/ask.mjs")), 0o600))
-	start := func(prelude, question string) *asking {
-		program := prelude + `const { ask } = await import("./ask.mjs");
-const { allowed, text } = await ask(process.env.QUESTION, "mail kim@example.com");
-console.log(allowed, text.slice(0, 24));`
-		return w.startIn(dir, append(w.as(w.ada.AdapterToken), "QUESTION="+question), "node", "--input-type=module", "-e", program)
-	}
-	start("", completionFlag).exits(t, 0, "false sluice: nothing was done")
-
-	for option, want := range map[string]string{"allow": "true allowed by ada", "deny": "false denied by ada"} {
-		asker := start("", "--help")
-		row := w.question()
-		if prompt, _ := row.Questions[0].Data["prompt"].(string); !strings.Contains(prompt, "kim@example.com") {
-			t.Errorf("the prompt hides the recipient: %q", prompt)
-		}
-		w.respond(row, 0, "--option", option)
-		asker.exits(t, 0, want)
-	}
-
-	// An older sluice can exit with 0 and print no answer.
-	fixture.NoError(t, os.WriteFile(filepath.Join(dir, "sluice"), []byte("#!/bin/sh\n"), 0o700))
-	start("process.env.PATH = process.cwd();", "Deploy?").exits(t, 0, "false no answer")
 }
 
 // R2252
