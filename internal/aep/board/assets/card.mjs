@@ -9,7 +9,7 @@ import { element, showDiff, showLabel, showPlan } from "./content.mjs";
 import { digest } from "./digest.mjs";
 import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { draftOf, setDraft, unstored } from "./drafts.mjs";
-import { entered, fillIn, readFields, readValues, showFields, withLabels } from "./form.mjs";
+import { entered, fillIn, readFields, readValues, showAllowed, showFields, withLabels } from "./form.mjs";
 import { visible } from "./format.mjs";
 import { shownUnder } from "./kept.mjs";
 import { showLastWords } from "./lastwords.mjs";
@@ -82,6 +82,7 @@ export function showCard(card, question, mayFold) {
 	if (!outcome) card.classList.add("answerable");
 	setText(find(".outcome", card), outcome?.text ?? "");
 	if (!question.closedAt) setText(find(".problem", card), problem);
+	if (question.closedAt) showAllowed(find(".fields", card), readFields(event), endingOf(question)["attention.answered"]?.data?.answer);
 	const isLocked = !relay.live || isFolded || outcome !== undefined;
 	for (const part of [".answers", ".second", ".reason input"]) control(part, card).disabled = isLocked;
 	// Not their whole group, because a preview in it can still be read and scrolled.

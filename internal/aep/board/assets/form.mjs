@@ -12,6 +12,9 @@ import { capital } from "./words.mjs";
 
 const yesOrNo = readChoices([{ id: "true", label: "Yes" }, { id: "false", label: "No" }]);
 
+/** Returns a value as a text, if it has the field's type. @param {unknown} value @param {string} type */
+const scalar = (value, type) => (["string", "number", "boolean"].includes(type) && typeof value === type ? String(value) : undefined);
+
 /** @param {AgentEvent} event */
 export function readFields({ data }) {
 	const defaults = record(record(data?.context).defaults);
@@ -22,7 +25,7 @@ export function readFields({ data }) {
 			id, type, choices, ...readLabel(label && label !== String(i + 1) ? label : capital(id)),
 			required: field.required === true, multi: type === "select" && field.multi === true,
 			typed: choices.length === 0 || (type === "select" && field.other === true), min: field.min, max: field.max,
-			initial: ["string", "number", "boolean"].includes(type) && typeof defaults[id] === type ? String(defaults[id]) : undefined,
+			initial: scalar(defaults[id], type),
 		};
 	});
 }
@@ -43,7 +46,7 @@ export function showFields(parent, fields) {
 		typed.ariaLabel = field.choices.length ? "Other" : visible(field.label);
 		typed.placeholder = field.choices.length ? "Other" : "";
 		if (field.type === "number") Object.assign(typed, { type: "number", step: "any" });
-		if (field.initial !== undefined) showInitial(element, field.typed, field.initial);
+		if (field.initial !== undefined) showValue(element, field, field.initial);
 		if (typeof field.min === "number") typed.min = String(field.min);
 		if (typeof field.max === "number") typed.max = String(field.max);
 		element.oninput = ({ target }) => {
@@ -57,10 +60,27 @@ export function showFields(parent, fields) {
 	});
 }
 
-/** @param {HTMLElement} element @param {boolean} isTyped @param {string} initial */
-function showInitial(element, isTyped, initial) {
-	if (isTyped) inputs(".typed", element)[0].value = visible(initial);
-	else for (const input of inputs(".choices input", element)) input.checked = input.value === initial;
+/** @param {HTMLElement} element @param {Field} field @param {string} value */
+function showValue(element, field, value) {
+	if (field.typed) inputs(".typed", element)[0].value = visible(value);
+	else for (const input of inputs(".choices input", element)) input.checked = input.value === value;
+}
+
+/**
+ * Puts the values of an Allow in their fields, so that a closed card shows no other amount. A value that a ceiling hides leaves its field empty.
+ * @param {HTMLElement} parent @param {Field[]} fields @param {unknown} answer
+ */
+export function showAllowed(parent, fields, answer) {
+	const { option, values } = record(answer);
+	if (option !== "allow") return;
+	children(parent).forEach((element, i) => showValue(element, fields[i], scalar(record(values)[fields[i].id], fields[i].type) ?? ""));
+}
+
+/** An input cannot hold a line break, so an initial text is shown with escapes. This takes back those, and no others. @param {string} typed @param {string} initial */
+function unescaped(typed, initial) {
+	if (typed === visible(initial)) return initial;
+	const characters = new Map([...initial].map((c) => [visible(c), c]));
+	return typed.replace(/\\u[0-9a-f]{4}/g, (escape) => characters.get(escape) ?? escape);
 }
 
 /** @param {HTMLElement} element @param {Field} field */
@@ -70,8 +90,7 @@ function valueOf(element, field) {
 	if (field.multi) return given;
 	if (field.type === "boolean") return given[0] === "true";
 	if (field.type === "number") return Number(given[0]);
-	// An input cannot hold a line break, so an initial text is shown with escapes.
-	return field.initial && given[0] === visible(field.initial) ? field.initial : given[0];
+	return unescaped(given[0], field.initial ?? "");
 }
 
 /** Says why a field's value cannot be sent, or returns "". @param {Field} field @param {unknown} value */

@@ -228,7 +228,9 @@ func TestBoard(t *testing.T) {
 	run("aLowCeilingOnlyDeniesKeptQuestions", access, "SLUICE_HISTORY=64MiB")       // R5022, R5083
 
 	run("anAmountIsCorrected", access, "SLUICE_HISTORY=64MiB") // R1753, R5090, R5092
-	run("optionsBearTheirLabels", access)                      // R5092
+	run("anEditedTextKeepsItsLines", access)                   // R5092
+	run("aClosedCardShowsWhatWasAllowed", access, "SLUICE_HISTORY=64MiB")
+	run("optionsBearTheirLabels", access) // R5092
 
 	run("typedTextStays", access)
 	run("undeliveredInstructionsReturn", access) // R2160

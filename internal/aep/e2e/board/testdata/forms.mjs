@@ -60,6 +60,36 @@ export async function anAmountIsCorrected() {
 	await sluice.close();
 }
 
+export async function anEditedTextKeepsItsLines() {
+	const sluice = await connectClient();
+	const asking = sluice.session("a").ask("Refund?", { fields });
+	const card = cardOf(await openBoard(), "Refund?");
+	await card.getByRole("textbox", { name: "Note" }).fill("Very late.\\u000aSee C:\\u0009");
+	await press(button(card, "Allow"));
+	assert.equal((await asking).values.note, "Very late.\nSee C:\\u0009"); // the initial text has no tab
+	await sluice.close();
+}
+
+export async function aClosedCardShowsWhatWasAllowed() {
+	const sluice = await connectClient();
+	for (const key of [undefined, "order-7"]) {
+		const prompt = `Refund ${key ?? "live"}?`;
+		const asking = sluice.session(key ?? "live").ask(prompt, { fields, ...(key && { key }) });
+		const mine = cardOf(await openBoard(), prompt);
+		const theirs = cardOf(await openBoard(), prompt);
+		await theirs.getByRole("spinbutton").fill("50");
+		await theirs.hover(); // keeps the closed card
+		await mine.getByRole("spinbutton").fill("80");
+		await mine.getByRole("radio", { name: "Yes" }).check();
+		await press(button(mine, "Allow"));
+		await asking;
+		await awaitText(theirs.locator(".outcome"), "Euros = 80");
+		assert.equal(await theirs.getByRole("spinbutton").inputValue(), "80");
+		assert.ok(await theirs.getByRole("radio", { name: "Yes" }).isChecked());
+	}
+	await sluice.close();
+}
+
 export async function optionsBearTheirLabels() {
 	const sluice = await connectClient();
 	const labels = { allow: "Pay", deny: "Keep" };
