@@ -199,10 +199,15 @@ func (r *Run) Ask(ctx context.Context, asked Question) (Answer, error) {
 	defer cancel()
 	defer context.AfterFunc(r.life, cancel)()
 	asked.Run = r.id
-	if asked.Key == "" {
-		return r.session.Ask(ctx, asked)
+	ask := r.session.Ask
+	if asked.Key != "" {
+		ask = r.askKept
 	}
-	return r.askKept(ctx, asked)
+	answer, err := ask(ctx, asked)
+	if err == nil && r.life.Err() != nil { // a Stop has come together with the answer
+		return Answer{}, cancelled(r.life)
+	}
+	return answer, err
 }
 
 func (r *Run) askKept(ctx context.Context, asked Question) (Answer, error) {
@@ -219,15 +224,27 @@ func (r *Run) askKept(ctx context.Context, asked Question) (Answer, error) {
 	if isWithdrawn {
 		r.stopLocked("control", nil, "its question was withdrawn")
 	}
-	isStopped := r.stop != nil && r.stop.command != nil
+	isStopped := r.stop != nil && r.stop.by == "control"
 	c.mu.Unlock()
 	if err == nil || isWithdrawn || !isStopped {
 		return answer, err
 	}
-	if _, err := s.Withdraw(context.WithoutCancel(ctx), asked.Key); err != nil && !hasReason(err, "unknown") {
+	if err := s.withdrawForGood(context.WithoutCancel(ctx), asked); err != nil {
 		c.problems.report(err)
 	}
 	return Answer{}, cancelled(r.life)
+}
+
+// withdrawForGood withdraws a kept question, also if the relay does not have it yet.
+func (s *Session) withdrawForGood(ctx context.Context, asked Question) error {
+	if _, err := s.Withdraw(ctx, asked.Key); !hasReason(err, "unknown") {
+		return err
+	}
+	// The first request may still arrive, and must find the question withdrawn.
+	asked.NoWait = true
+	_, _ = s.Ask(ctx, asked) // the withdrawal tells whether that has worked
+	_, err := s.Withdraw(ctx, asked.Key)
+	return err
 }
 
 func (r *Run) isAskingKeptLocked() bool { return r.keptAsks > 0 }

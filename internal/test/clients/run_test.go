@@ -1,11 +1,18 @@
 package clients
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
@@ -300,6 +307,52 @@ func TestUsageThatWouldNotCountIsReportedOnce(t *testing.T) {
 		check(0, quiet...)
 		for _, e := range ignored {
 			check(1, e, e)
+		}
+	})
+}
+
+// holdFirstQuestion returns the address of a proxy that holds the first request for a kept
+// question back. Once that has arrived, the channel has a function that passes it on.
+func (m *team) holdFirstQuestion() (string, <-chan func()) {
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: m.plain})
+	held := make(chan func(), 1)
+	var hasHeld atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/questions" || hasHeld.Swap(true) {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+		body, _ := io.ReadAll(r.Body) // the relay would refuse a part
+		late := r.Clone(m.t.Context())
+		late.Body = io.NopCloser(bytes.NewReader(body))
+		held <- func() { proxy.ServeHTTP(httptest.NewRecorder(), late) }
+		<-r.Context().Done()
+	}))
+	m.t.Cleanup(server.Close)
+	return server.URL, held
+}
+
+// Covers R5100.
+func TestAStopEndsAKeptQuestionWhoseFirstRequestIsLate(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		direct := team.join("alice", nil)
+		repeatable := object{"repeatable": true}
+		direct.askKept("allowed", noWait, object{"session": "allowed"}).fails("pending")
+		team.decide("allowed", allowOption)
+
+		for _, key := range []string{"new", "allowed"} {
+			address, held := team.holdFirstQuestion()
+			worker := team.driver("AEP_TOKEN=" + invitation("alice", address))
+			worker.do("connect", nil)
+			running := worker.run(key, object{"op": "ask", "prompt": prompt, "key": key, "repeatable": true})
+			team.await(key, "run.started")
+			poll.Until(t, "the question is under way", func() bool { return len(held) > 0 })
+			wantAccepted(t, team.stopSession(key, "", ""))
+			running.fails("cancelled")
+			worker.do("close", nil)
+			(<-held)()
+			direct.askKept(key, noWait, repeatable, object{"session": key}).fails("cancelled/withdrawn")
 		}
 	})
 }

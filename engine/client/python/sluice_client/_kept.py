@@ -181,16 +181,23 @@ class KeptQuestions:
         query = urlencode({"session": session, "key": key}, errors="surrogatepass")
         return await _Call(self._relay, "DELETE", f"/questions?{query}").state()
 
+    async def _withdraw_for_good(self, call: "_Call", session: str, key: str) -> None:
+        try:
+            await self._delete(session, key)
+        except SluiceError as error:
+            if error.reason != "unknown":
+                raise
+            # The first request may still arrive, and must find the question withdrawn.
+            await call.state()
+            await self._delete(session, key)
+
     def _stop(self, call: "_Call", session: str, key: str) -> None:
         """Withdraws a call's question in a task of its own, as the caller's may end."""
 
         async def withdraw() -> None:
             failure = f"the question {key} of a stopped run may still be open"
             try:
-                # A first request that is under way could arrive after the withdrawal.
-                state = call.last_state or (await call.state())["state"]
-                if state == "open":
-                    await self._delete(session, key)
+                await self._withdraw_for_good(call, session, key)
             except SluiceError as error:
                 message = f"{failure}: {error}"
                 self._relay.report(SluiceError(error.kind, message, error.reason))
@@ -218,7 +225,6 @@ class _Call:
         self._target = target
         self._request = request
         self._attempts = Attempts(relay)
-        self.last_state = ""
 
     async def state(self) -> Event:
         """Returns the relay's reply at once. An outage may last for the timeout."""
@@ -265,7 +271,6 @@ class _Call:
             return {}
         self._relay.has_worked = True
         self._attempts.succeeded()
-        self.last_state = reply["state"]
         return reply
 
     def _interpret(self, error: Exception) -> Exception:

@@ -10,7 +10,6 @@ import unittest
 from collections.abc import AsyncIterator
 from contextlib import aclosing, asynccontextmanager, suppress
 from typing import Any
-from unittest.mock import patch
 
 from sluice_client import Run, SluiceError, blocking, connect
 
@@ -121,22 +120,6 @@ class Tasks(unittest.IsolatedAsyncioTestCase):
             async with self.session.run():
                 await self.client.close()
         await self.assert_end("run.cancelled", {"by": "shutdown"})
-
-    async def test_stop_withdraws_a_question_that_is_still_on_its_way(self) -> None:
-        methods = []
-
-        async def exchange(method: str, *_: object) -> bytes:
-            methods.append(method)
-            if len(methods) == 1:
-                await self.stop()
-                await forever()
-            return b'{"state":"open"}' if method == "POST" else b'{"state":"withdrawn"}'
-
-        with patch.object(self.client._relay, "exchange", exchange):
-            async with self.stopped_run() as run:
-                await run.ask("Pay?", key="k")
-            await self.client.close()
-        self.assertEqual(methods, ["POST", "POST", "DELETE"])
 
     async def test_a_run_is_entered_once(self) -> None:
         async with self.session.run() as run:

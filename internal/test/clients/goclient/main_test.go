@@ -11,8 +11,8 @@ import (
 const token = "a-token-for-the-go-client"
 
 // startRelay returns the address of a relay in this process.
-func startRelay(t *testing.T) string {
-	r := fixture.StartUnchecked(t, "AEP_TOKEN="+token)
+func startRelay(t *testing.T, settings ...string) string {
+	r := fixture.StartUnchecked(t, append(settings, "AEP_TOKEN="+token)...)
 	t.Cleanup(func() { fixture.Stop(t, r) })
 	return "http://" + r.Addr()
 }

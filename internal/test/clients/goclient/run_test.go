@@ -63,3 +63,26 @@ func TestARunEndsHoweverItsWorkDoes(t *testing.T) {
 		t.Errorf("the session has %v, want %v", got, want)
 	}
 }
+
+// Covers R5100.
+func TestTheWithdrawalOfOneKeptQuestionEndsTheOthersOfItsRun(t *testing.T) {
+	t.Parallel()
+	c := connect(t, client.Options{URL: startRelay(t, "SLUICE_HISTORY=1GiB", "SLUICE_DATA="+t.TempDir())})
+	s := c.Session("s")
+	err := s.Run(t.Context(), "", func(ctx context.Context, run *client.Run) error {
+		var asking sync.WaitGroup
+		defer asking.Wait()
+		for _, key := range []string{"first", "second"} {
+			asking.Go(func() { _, _ = run.Ask(ctx, client.Question{Prompt: "Pay?", Key: key}) })
+			for _, err := range c.Follow(ctx, client.FollowOptions{Filter: map[string]any{"sluicekey": key}, Cursor: "start"}) {
+				must(t, err)
+				break
+			}
+		}
+		_, err := s.Withdraw(t.Context(), "first")
+		return err
+	})
+	wantKind(t, err, client.KindCancelled)
+	_, err = s.Ask(t.Context(), client.Question{Prompt: "Pay?", Key: "second", NoWait: true})
+	wantKind(t, err, client.KindCancelled)
+}
