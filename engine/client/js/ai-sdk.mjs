@@ -2,11 +2,11 @@
 import { streamOf } from "./ai-sdk/reading.mjs";
 import { endWithError, failureOf, refuses } from "./ai-sdk/refusal.mjs";
 import { preparePost, runOf } from "./ai-sdk/request.mjs";
-import { abortable } from "./ai-sdk/signals.mjs";
-import { heartbeatIntervalOf } from "./ai-sdk/silence.mjs";
+import { abortable } from "./chat/signals.mjs";
+import { heartbeatIntervalOf } from "./chat/silence.mjs";
 import { Tab } from "./ai-sdk/tab.mjs";
 import { Watch } from "./ai-sdk/watch.mjs";
-import { checkOptions, copyOf, demand, interruptedText, lookUp } from "./ai-sdk/wire.mjs";
+import { checkOptions, copyOf, demand, interruptedText, lookUp } from "./chat/wire.mjs";
 
 /** @import { ChatTransport } from "ai" */
 /** @import * as api from "./ai-sdk.mjs" */

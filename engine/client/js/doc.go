@@ -13,6 +13,7 @@
 // The npm package has two more entry points, which the relay does not serve:
 // ai-sdk.mjs for a page and ai-sdk-server.mjs for its server. They make a chat
 // with Vercel's AI SDK, as docs/protocols/chat.md specifies. Their parts are in
-// the folder ai-sdk. They import client.mjs and never src, so that a program has
-// one SluiceError.
+// the folder ai-sdk, and what does not depend on a chat's format is in the folder
+// chat. They import client.mjs and never src, so that a program has one
+// SluiceError.
 package js

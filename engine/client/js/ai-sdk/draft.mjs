@@ -1,6 +1,6 @@
 // Builds a message from chunks, as the SDK does. The package cannot call the SDK, because it imports only its types.
 
-/** @import { Json } from "./wire.mjs" */
+/** @import { Json } from "../chat/wire.mjs" */
 
 /** The model reads this in the next turn, so it must not claim that nothing has happened. */
 const noResultText = "The call has no result. It may or may not have taken effect.";
@@ -57,6 +57,7 @@ export class Draft {
 	add(chunk) {
 		const { type } = chunk;
 		const { parts } = this.message;
+		if (type === "start") this.message.id ??= chunk.messageId;
 		if (/^(text|reasoning)-(start|delta|end)$/.test(type)) this.#addText(chunk);
 		else if (type.startsWith("tool-input-")) this.#addInput(chunk);
 		else if (type.startsWith("tool-approval-")) this.#addApproval(chunk);

@@ -1,10 +1,10 @@
 // Runs the page's tools that are safe to repeat, for calls that no tab has answered (R4632).
 import { isCall, toolNameOf } from "./draft.mjs";
-import { demand } from "./wire.mjs";
+import { demand } from "../chat/wire.mjs";
 
 /** @import { WatchOptions } from "../ai-sdk.mjs" */
 /** @import { Tab } from "./tab.mjs" */
-/** @import { Json } from "./wire.mjs" */
+/** @import { Json } from "../chat/wire.mjs" */
 
 export class Repeater {
 	#tab;

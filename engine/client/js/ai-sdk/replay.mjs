@@ -1,7 +1,7 @@
 // Turns a saved message back into chunks. A tab that resumes starts from an empty message, so a run that continues one repeats it first (R4316).
 import { Draft, endOfCall, isCall, toolNameOf } from "./draft.mjs";
 
-/** @import { Json } from "./wire.mjs" */
+/** @import { Json } from "../chat/wire.mjs" */
 
 /** @param {Json} message whose calls have all ended @returns {Json[]} */
 export function chunksOf({ parts }) {

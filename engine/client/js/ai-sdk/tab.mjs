@@ -1,8 +1,9 @@
 // What one tab knows of one chat. The transport, its readings and its watch share it.
+import { follow } from "../chat/reading.mjs";
+import { errorTextOf } from "../chat/wire.mjs";
 import { Reading } from "./reading.mjs";
 import { findPrompt } from "./refusal.mjs";
 import { cutOffChunksOf } from "./replay.mjs";
-import { errorTextOf } from "./wire.mjs";
 
 /** @import { UIMessage, UIMessageChunk } from "ai" */
 /** @import { Refusal } from "../ai-sdk.mjs" */
@@ -128,12 +129,8 @@ export class Tab {
 		this.errorText = event.type === "run.failed" ? errorTextOf(event) : undefined;
 	}
 
-	/**
-	 * The session's name lets the relay use its index. Without a delay, text does not come in bursts.
-	 * It takes a WebSocket because a browser has only six HTTP/1.1 connections to a host, for all its tabs.
-	 * @param {object} filter @param {string} cursor @param {AbortSignal} signal
-	 */
+	/** @param {object} filter @param {string} cursor @param {AbortSignal} signal */
 	follow(filter, cursor, signal) {
-		return this.sluice.follow({ filter: { ...filter, session: this.session }, cursor, signal, delay: 0, transport: "websocket" });
+		return follow(this, filter, cursor, signal);
 	}
 }

@@ -78,7 +78,8 @@ export const together = {
 
 	async "random posts leave only checked members"() {
 		/** @type {any} */
-		const { accept, parsePost, Refusal } = await import(`${process.cwd()}/ai-sdk/post.mjs`);
+		const { accept, parsePost } = await import(`${process.cwd()}/ai-sdk/post.mjs`);
+		const { Refusal } = await import(`${process.cwd()}/chat/format.mjs`);
 		const values = [null, 0, true, "", "user", "assistant", "text", "file", "c", "output-available", "output-error", "data:,", "https://files.example/", [], {}, [[]]];
 		let seed = 1;
 		const random = (/** @type {number} */ count) => (seed = seed * 48_271 % 2_147_483_647) % count;

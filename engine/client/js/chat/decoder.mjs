@@ -1,10 +1,10 @@
-// Turns the events of one run back into the SDK's chunks (R4340 to R4344, R4352).
+// Turns the events of one run back into chunks (R4340 to R4344, R4352).
 import { Replies } from "../client.mjs";
-import { Draft } from "./draft.mjs";
 import { boundaryType, chunkType, errorTextOf, fragmentType, runEnds } from "./wire.mjs";
 
 /** @import { Event, Item, Reply } from "../client.mjs" */
 /** @import { Json } from "./wire.mjs" */
+/** @typedef {{add(chunk: Json): void, endings(): Json[]}} Draft Knows what the chunks so far have left open, and which chunks would end that. */
 
 export const missingText = "A part of the reply may be missing. Reload the page.";
 const maxChunkLength = 64 << 20;
@@ -12,19 +12,21 @@ const maxChunkLength = 64 << 20;
 export class Decoder {
 	#hasEarlier;
 	#replies = new Replies();
-	/** What the SDK has been given, to know what is still open. */
-	draft = new Draft({ parts: [] });
+	#draft;
 	/** @type {Map<string, Json>} the end of each open text, with its citations once they are known */
 	#texts = new Map();
 	#next = 0;
 	#fragments = "";
 	#hasStarted = false;
-	/** After a loss nothing more is passed on, because the SDK throws at a chunk whose start it has not had. */
+	/** After a loss nothing more is passed on, because a page throws at a chunk whose start it has not had. */
 	hasLoss = false;
 	hasEnded = false;
+	/** @type {Event | undefined} the run's end, if that has come */
+	end;
 
-	/** @param {boolean} hasEarlier whether the SDK has the message that this run continues */
-	constructor(hasEarlier) {
+	/** @param {Draft} draft @param {boolean} hasEarlier whether the page has the message that this run continues */
+	constructor(draft, hasEarlier) {
+		this.#draft = draft;
 		this.#hasEarlier = hasEarlier;
 	}
 
@@ -38,7 +40,7 @@ export class Decoder {
 		try {
 			const chunks = isNumbered ? this.#addNumbered(event) : this.#replies.add(item).flatMap((reply) => this.#addText(reply));
 			if (chunks.length > 0 && !this.#hasStarted) throw new Error("the run's start is missing");
-			for (const chunk of chunks) this.draft.add(chunk);
+			for (const chunk of chunks) this.#draft.add(chunk);
 			return event.chatearlier && this.#hasEarlier ? [] : chunks;
 		} catch {
 			this.hasLoss = true;
@@ -49,19 +51,20 @@ export class Decoder {
 	/** Returns the chunks that end the reply with an error, so that nothing looks as if it were still working. @param {string} errorText */
 	fail(errorText) {
 		this.hasEnded = true;
-		return [...this.draft.endings(), { type: "error", errorText }];
+		return [...this.#draft.endings(), { type: "error", errorText }];
 	}
 
 	/** @param {Event} event */
 	#end(event) {
 		const { type, chatindex: count = this.#next } = event;
+		this.end = event;
 		this.hasEnded = true;
 		this.hasLoss ||= !this.#hasStarted || count !== this.#next;
 		// The worker that ends a dead one's run cannot end its texts.
 		this.hasLoss ||= this.#texts.size > 0 && type !== "run.failed";
 		if (type === "run.failed") return this.fail(errorTextOf(event));
 		if (this.hasLoss) return this.fail(missingText);
-		return type === "run.cancelled" ? this.draft.endings() : [];
+		return type === "run.cancelled" ? this.#draft.endings() : [];
 	}
 
 	/** @param {Event} event @returns {Json[]} */
@@ -81,7 +84,6 @@ export class Decoder {
 	/** @param {string} type the event's @param {Json} chunk */
 	#addChunk(type, chunk) {
 		if (chunk.type === "error") return []; // the SDK would stop reading, and run.failed has the same text
-		if (chunk.type === "start") this.draft.message.id ??= chunk.messageId;
 		if (chunk.type === "reset-step") this.#texts.clear();
 		if (type !== boundaryType) return [chunk];
 		const isStart = chunk.type === "text-start";

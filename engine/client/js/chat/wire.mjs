@@ -1,10 +1,10 @@
-// What both halves agree on. Numbers such as R4310 are rules of docs/protocols/chat.md.
+// What a worker and its readers agree on. Numbers such as R4310 are rules of docs/protocols/chat.md.
 import { SluiceError } from "../client.mjs";
 
 /** @import { Client, Event } from "../client.mjs" */
 /** @typedef {Record<string, any>} Json An object that has not been checked. */
 
-/** Its data is one of the SDK's chunks. */
+/** Its data is one chunk of a reply. */
 export const chunkType = "x.chat.message.chunk";
 /** Its data is the chunk that starts or ends a text. */
 export const boundaryType = "x.chat.message.boundary";

@@ -3,27 +3,23 @@
 // The transcript, not the relay, says whose turn it is. A worker that is cut off from the relay may still reach
 // the database, so each save first checks that no later turn has begun (R4333).
 import { SluiceError } from "../client.mjs";
-import { Draft } from "./draft.mjs";
 import { Encoder, fragmentsOf } from "./encoder.mjs";
-import { chunksOf } from "./replay.mjs";
 import { abortable, backOff, Serial } from "./signals.mjs";
 import { aliveType, checkOptions, copyOf, failedText, interruptedText } from "./wire.mjs";
 
 /** @import { Client, Session } from "../client.mjs" */
-/** @import { ChatsOptions, Generate, Turn, Usage } from "../ai-sdk-server.mjs" */
-/** @import { Accepted } from "./post.mjs" */
+/** @import { Turn as FullTurn, Usage } from "../ai-sdk-server.mjs" */
+/** @import { JoinOf, Reply } from "./format.mjs" */
 /** @import { Json } from "./wire.mjs" */
-/** @typedef {{sluice: Client, interval: number, publishPrompts?: boolean, update: ChatsOptions<any>["update"], report: (error: unknown) => void}} Worker */
+/** @typedef {Omit<FullTurn<any>, "messages">} Turn */
+/** @typedef {(turn: Turn) => ReadableStream<Json> | PromiseLike<ReadableStream<Json>>} Generate */
+/** @typedef {{sluice: Client, interval: number, publishPrompts: boolean, update: (session: string, change: (stored: any) => any) => unknown, joinOf: JoinOf, report: (error: unknown) => void}} Shared What all runs of a worker use. */
 /** @typedef {"stopped" | "interrupted" | "lost"} Cause */
 
 /** How long an aborted stream may go on. A tool may be about to return, and its result should be saved. */
 const windDownTime = 2000;
 const saveAttempts = 3;
 const unsavedText = "The reply could not be saved.";
-/** A call is saved too, so that it leaves a trace if the worker dies while the tool runs. */
-const savedAfter = /^(finish-step|reset-step|tool-input-available|tool-output-\w+)$/;
-/** The SDK runs a step's tools only after these. After any other, an open call may be one of the server's. */
-const orderlyFinishes = [undefined, "stop", "tool-calls"];
 
 /** Returns the data of a run.failed. @param {string} message */
 export function failureOf(message) {
@@ -37,10 +33,9 @@ export function headOf(text) {
 }
 
 export class Run {
-	#worker;
+	#shared;
 	#session;
-	#accepted;
-	#draft;
+	#reply;
 	#encoder;
 	#saves = new Serial();
 	/** The application's signal. */
@@ -53,35 +48,32 @@ export class Run {
 	#cause;
 	/** @type {string | undefined} */
 	#errorText;
-	/** @type {string | undefined} */
-	#finishReason;
 	#isEnding = false;
 	#isEndedByOther = false;
 	/** @type {ReturnType<typeof setTimeout> | undefined} */
 	#windDown;
 
-	/** @param {Worker} worker @param {Session} session @param {string} id @param {Accepted} accepted */
-	constructor(worker, session, id, accepted) {
+	/** @param {Shared} shared @param {Session} session @param {string} id @param {Reply} reply */
+	constructor(shared, session, id, reply) {
 		this.id = id;
 		/** Resolves when the reply has ended or is aborted. Its last save and its end may still be under way. */
 		this.over = new Promise((resolve) => this.#turn.signal.addEventListener("abort", resolve));
-		this.#worker = worker;
+		this.#shared = shared;
 		this.#session = session;
-		this.#accepted = accepted;
-		this.#draft = new Draft(accepted.reply);
-		this.#encoder = new Encoder(worker.sluice, session, id, this.#publishing.signal);
+		this.#reply = reply;
+		this.#encoder = new Encoder(shared.sluice, session, id, this.#publishing.signal, shared.joinOf);
 	}
 
-	/** Writes the whole reply, and releases the session. It never rejects. @param {Generate<any>} generate */
+	/** Writes the whole reply, and releases the session. It never rejects. @param {Generate} generate */
 	async perform(generate) {
-		const heartbeat = setInterval(() => this.#sendHeartbeat(), this.#worker.interval);
+		const heartbeat = setInterval(() => this.#sendHeartbeat(), this.#shared.interval);
 		try {
 			await this.#begin();
 			await this.#read(generate);
 		} catch (error) {
 			if (!this.#cause) this.#fail(error, failedText);
 		}
-		await this.#end().catch((error) => this.#isLost() || this.#worker.report(error));
+		await this.#end().catch((error) => this.#isLost() || this.#shared.report(error));
 		clearInterval(heartbeat);
 		clearTimeout(this.#windDown);
 		this.#encoder.close();
@@ -105,11 +97,7 @@ export class Run {
 	/** Saves the reply so far, and aborts the run if it turns out to be lost. The next save makes up for one that fails. */
 	async checkpoint() {
 		if (this.#isEnding) return;
-		await this.#saveSoFar().catch((error) => this.#isLost() || this.#worker.report(error));
-	}
-
-	#saveSoFar() {
-		return this.#save(() => this.#draft.cutOff({ keepWaiting: true }));
+		await this.#save("open").catch((error) => this.#isLost() || this.#shared.report(error));
 	}
 
 	#giveUp() {
@@ -120,7 +108,7 @@ export class Run {
 
 	/** @param {unknown} error only for the server's log @param {string} errorText */
 	#fail(error, errorText) {
-		this.#worker.report(error);
+		this.#shared.report(error);
 		this.#errorText ??= errorText;
 	}
 
@@ -133,15 +121,13 @@ export class Run {
 	}
 
 	async #begin() {
-		const { reply, results, title } = this.#accepted;
-		if (title && this.#worker.publishPrompts) await this.#encoder.emit("x.sluice.session.titled", { title });
-		await this.#encoder.add({ type: "start", messageId: reply.id, messageMetadata: reply.metadata });
-		for (const chunk of chunksOf(reply)) await this.#encoder.repeat(chunk);
-		this.#encoder.calls.adopt(reply.parts);
-		for (const chunk of results) await this.#encoder.add(chunk);
+		const { title } = this.#reply;
+		const { publishPrompts } = this.#shared;
+		if (title && publishPrompts) await this.#encoder.emit("x.sluice.session.titled", { title });
+		await this.#reply.begin({ encoder: this.#encoder, session: this.#session, checkpoint: () => this.checkpoint(), publishPrompts });
 	}
 
-	/** @param {Generate<any>} generate */
+	/** @param {Generate} generate */
 	async #read(generate) {
 		const { signal } = this.#reading;
 		this.#turn.signal.throwIfAborted();
@@ -164,11 +150,7 @@ export class Run {
 		if (chunk.type === "abort") this.#cause ??= "stopped";
 		// Both are published at the end. An abort's reason is the text of an error that onError has not seen.
 		if (chunk.type === "error" || chunk.type === "abort") return;
-		if (chunk.type === "start") chunk.messageId = this.#draft.message.id;
-		if (chunk.type === "finish") this.#finishReason = chunk.finishReason;
-		if (chunk.type === "tool-output-error") chunk.errorText = this.#draft.explain(chunk);
-		this.#draft.add(chunk);
-		if (savedAfter.test(chunk.type) && !chunk.preliminary) await this.checkpoint();
+		if (this.#reply.add(chunk)) await this.checkpoint();
 		if (!this.#isLost()) await this.#encoder.add(chunk);
 	}
 
@@ -176,13 +158,13 @@ export class Run {
 		// No save may follow the last, which alone can leave calls open.
 		this.#isEnding = true;
 		this.#turn.abort();
-		const isOrderly = !this.#cause && this.#errorText === undefined && orderlyFinishes.includes(this.#finishReason);
-		await this.#saveLast(() => isOrderly ? new Draft(this.#draft.message).message : this.#draft.cutOff());
+		const isOrderly = !this.#cause && this.#errorText === undefined && this.#reply.isWhole();
+		await this.#saveLast(isOrderly ? "whole" : "cut-off");
 		if (this.#isEndedByOther) return;
 		const encoder = this.#encoder;
 		const isInterrupted = this.#cause === "interrupted" || this.#cause === "lost";
 		const errorText = isInterrupted ? interruptedText : this.#errorText;
-		const endings = isOrderly && errorText === undefined ? [] : this.#draft.endings();
+		const endings = isOrderly && errorText === undefined ? [] : this.#reply.endings();
 		await encoder.abortTexts();
 		for (const chunk of endings) await encoder.add(chunk);
 		if (errorText !== undefined) {
@@ -196,11 +178,11 @@ export class Run {
 		return encoder.end("run.cancelled", {});
 	}
 
-	/** @param {() => Json} snapshot */
-	async #saveLast(snapshot) {
+	/** @param {"whole" | "cut-off"} stage */
+	async #saveLast(stage) {
 		for (let attempt = 1; !this.#isLost(); attempt++) {
 			try {
-				return await this.#save(snapshot);
+				return await this.#save(stage);
 			} catch (error) {
 				if (this.#isLost()) return;
 				if (attempt === saveAttempts) return this.#fail(error, unsavedText);
@@ -213,24 +195,23 @@ export class Run {
 		return this.#cause === "lost";
 	}
 
-	/** Replaces the reply in the transcript, or throws if it is gone, or a later prompt follows it. @param {() => Json} snapshot */
-	#save(snapshot) {
+	/** Saves the reply, or throws if the run is lost. @param {Parameters<Reply["snapshot"]>[0]} stage */
+	#save(stage) {
 		return this.#saves.run(async () => {
-			const message = snapshot();
-			await this.#worker.update(this.#session.name, (messages) => {
-				const index = messages.findLastIndex(({ id, role }) => id === message.id || role === "user");
-				if (messages[index]?.id !== message.id || messages[index].role !== "assistant") this.abort("lost");
+			const snapshot = this.#reply.snapshot(stage);
+			await this.#shared.update(this.#session.name, (stored) => {
+				const saved = this.#reply.place(stored, snapshot);
+				if (!saved) this.abort("lost");
 				if (this.#isLost()) throw new SluiceError("cancelled", "this worker has lost the run");
-				return messages.with(index, message);
+				return saved;
 			});
 		});
 	}
 
-	/** @returns {Turn<any>} */
+	/** @returns {Turn} */
 	#makeTurn() {
 		const session = this.#session;
 		return {
-			messages: JSON.parse(JSON.stringify(this.#accepted.messages)),
 			signal: this.#turn.signal,
 			run: this.id,
 			emit: session.emit,
@@ -245,7 +226,7 @@ export class Run {
 		const copies = Object.fromEntries(Object.entries(options).map(([name, value]) => [name, Array.isArray(value) ? value.map(copyOf) : copyOf(value)]));
 		const { signal } = this.#turn;
 		const cause = toolCallId === undefined ? undefined : await this.#encoder.calls.causeOf(toolCallId, signal);
-		const goOn = toolCallId === undefined ? undefined : this.#draft.noteQuestion(toolCallId);
+		const goOn = toolCallId === undefined ? undefined : this.#reply.noteQuestion(toolCallId);
 		if (goOn) await this.checkpoint(); // now, because the worker may be killed while it waits
 		const answer = await this.#session.ask(prompt, { ...copies, run: this.id, cause, signal }).catch(async (error) => {
 			// A Stop withdraws the question just before it aborts the signal.
@@ -258,7 +239,7 @@ export class Run {
 		goOn?.("answered");
 		// A worker that was frozen or cut off may get an answer before it hears that its run has ended (R4334).
 		signal.throwIfAborted();
-		await this.#saveSoFar();
+		await this.#save("open");
 		signal.throwIfAborted();
 		return answer;
 	}
@@ -268,6 +249,6 @@ export class Run {
 		const hasTokens = Number.isFinite(usage.inputTokens) || Number.isFinite(usage.outputTokens);
 		if (!hasTokens && !cost) return; // some models report nothing
 		const data = { "gen_ai.usage.input_tokens": usage.inputTokens, "gen_ai.usage.output_tokens": usage.outputTokens, "gen_ai.response.model": response?.modelId, cost };
-		this.#encoder.emit("x.sluice.usage.reported", data, { capture: "metadata" }).catch(this.#worker.report);
+		this.#encoder.emit("x.sluice.usage.reported", data, { capture: "metadata" }).catch(this.#shared.report);
 	}
 }

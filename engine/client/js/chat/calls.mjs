@@ -1,5 +1,4 @@
 // Describes a run's tool calls as AEP's own events, so that the board can show each question with its call (R4345).
-import { isCall, toolNameOf } from "./draft.mjs";
 import { abortable } from "./signals.mjs";
 
 /** @import { Json } from "./wire.mjs" */
@@ -7,7 +6,7 @@ import { abortable } from "./signals.mjs";
 
 export class Calls {
 	#emit;
-	/** @type {Map<string, {tool: object, cause?: string}>} the calls without an end, by the SDK's ID */
+	/** @type {Map<string, {tool: object, cause?: string}>} the calls without an end, by the format's ID */
 	#open = new Map();
 	/** @type {Set<() => void>} */
 	#waiting = new Set();
@@ -17,9 +16,9 @@ export class Calls {
 		this.#emit = emit;
 	}
 
-	/** Learns the calls that an earlier run has requested. @param {Json[]} parts */
-	adopt(parts) {
-		for (const part of parts.filter(isCall)) this.#open.set(part.toolCallId, { tool: { name: toolNameOf(part), call_id: part.toolCallId } });
+	/** Learns a call that an earlier run has requested. @param {string} toolCallId @param {string} name */
+	adopt(toolCallId, name) {
+		this.#open.set(toolCallId, { tool: { name, call_id: toolCallId } });
 	}
 
 	/** Publishes the start or the end of a call, and ignores other chunks. @param {Json} chunk */

@@ -4,6 +4,7 @@ import { abortable, backOff, Serial } from "./signals.mjs";
 import { boundaryType, chunkType, fragmentType } from "./wire.mjs";
 
 /** @import { Attributes, Client, Session, SluiceError, Writer } from "../client.mjs" */
+/** @import { JoinOf } from "./format.mjs" */
 /** @import { Json } from "./wire.mjs" */
 
 /** An event has at most 1 MiB, with its attributes. */
@@ -13,8 +14,6 @@ const fragmentLength = 64 << 10;
 /** As long as the client joins text. */
 const joinTime = 100;
 const tooLargeText = "This is too large to show here.";
-/** The member that holds the text of each chunk that is joined. Those of a text go to its writer instead. */
-const joinedMembers = new Map([["reasoning-delta", "delta"], ["tool-input-delta", "inputTextDelta"]]);
 
 /** @param {string} json */
 function fits(json) {
@@ -45,9 +44,10 @@ export class Encoder {
 	#session;
 	#run;
 	#abandoned;
+	#joinOf;
 	#order = new Serial();
 	#index = 0;
-	/** @type {Map<string, {writer: Writer, providerMetadata?: unknown}>} the open texts, by the SDK's ID */
+	/** @type {Map<string, {writer: Writer, providerMetadata?: unknown}>} the open texts, by the format's ID */
 	#texts = new Map();
 	/** @type {Map<string, Json>} the deltas that wait for more, by type and ID */
 	#joining = new Map();
@@ -55,18 +55,20 @@ export class Encoder {
 	#timer;
 	calls = new Calls((type, data, attributes) => this.#emit(type, data, attributes));
 
-	/** @param {Client} sluice @param {Session} session @param {string} run @param {AbortSignal} abandoned ends any wait for room in the queue */
-	constructor(sluice, session, run, abandoned) {
+	/** @param {Client} sluice @param {Session} session @param {string} run @param {AbortSignal} abandoned ends any wait for room in the queue @param {JoinOf} joinOf */
+	constructor(sluice, session, run, abandoned, joinOf) {
 		this.#sluice = sluice;
 		this.#session = session;
 		this.#run = run;
 		this.#abandoned = abandoned;
+		this.#joinOf = joinOf;
 	}
 
 	/** @param {Json} chunk */
 	add(chunk) {
 		return this.#order.run(async () => {
-			if (joinedMembers.has(chunk.type)) return this.#join(chunk);
+			const join = this.#joinOf(chunk);
+			if (join) return this.#join(chunk, join);
 			await this.#sendJoined();
 			if (chunk.type.startsWith("text-")) return this.#addText(chunk);
 			if (chunk.type === "reset-step") this.#abortTexts();
@@ -136,10 +138,9 @@ export class Encoder {
 		this.#texts.clear();
 	}
 
-	/** The first delta goes at once, and those of the next 100 ms go together. @param {Json} chunk */
-	async #join(chunk) {
-		const member = /** @type {string} */ (joinedMembers.get(chunk.type));
-		const key = `${chunk.type} ${chunk.id ?? chunk.toolCallId}`;
+	/** The first delta goes at once, and those of the next 100 ms go together. @param {Json} chunk @param {{id: string, member: string}} join */
+	async #join(chunk, { id, member }) {
+		const key = `${chunk.type} ${id}`;
 		const waiting = this.#joining.get(key);
 		const joined = { ...waiting, ...chunk, [member]: (waiting?.[member] ?? "") + chunk[member] };
 		this.#joining.set(key, joined);

@@ -1,0 +1,88 @@
+// The AI SDK as a format of the core in ../chat: a chat is a list of messages, and a run writes the last of them.
+import { Draft, isCall, toolNameOf } from "./draft.mjs";
+import { accept, parsePost } from "./post.mjs";
+import { chunksOf } from "./replay.mjs";
+
+/** @import { Format, Outlet, Reply } from "../chat/format.mjs" */
+/** @import { Json } from "../chat/wire.mjs" */
+/** @import { Accepted, Posted } from "./post.mjs" */
+
+/** A call is saved too, so that it leaves a trace if the worker dies while the tool runs. */
+const savedAfter = /^(finish-step|reset-step|tool-input-available|tool-output-\w+)$/;
+/** The SDK runs a step's tools only after these. After any other, an open call may be one of the server's. */
+const orderlyFinishes = [undefined, "stop", "tool-calls"];
+
+/** @param {((url: URL) => boolean) | undefined} allowURL @returns {Format<Posted, MessageReply>} */
+export function formatOf(allowURL) {
+	return {
+		parse: parsePost,
+		accept: (posted, transcript, { run }) => new MessageReply(accept(posted, transcript, run, allowURL)),
+		joinOf({ type, id, toolCallId }) {
+			if (type === "reasoning-delta") return { id, member: "delta" };
+			return type === "tool-input-delta" ? { id: toolCallId, member: "inputTextDelta" } : undefined;
+		},
+	};
+}
+
+/** @implements {Reply} */
+export class MessageReply {
+	#accepted;
+	#draft;
+	/** @type {string | undefined} */
+	#finishReason;
+
+	/** @param {Accepted} accepted */
+	constructor(accepted) {
+		const { messages, reply, prompt, title } = accepted;
+		this.#accepted = accepted;
+		this.#draft = new Draft(reply);
+		this.messages = messages;
+		/** A new reply is saved at once, while it is still empty. */
+		this.saved = messages.at(-1) === reply ? messages : [...messages, reply];
+		this.prompt = prompt;
+		this.title = title;
+	}
+
+	/** @param {Outlet} outlet */
+	async begin({ encoder }) {
+		const { reply, results } = this.#accepted;
+		await encoder.add({ type: "start", messageId: reply.id, messageMetadata: reply.metadata });
+		for (const chunk of chunksOf(reply)) await encoder.repeat(chunk);
+		for (const part of reply.parts.filter(isCall)) encoder.calls.adopt(part.toolCallId, toolNameOf(part));
+		for (const chunk of results) await encoder.add(chunk);
+	}
+
+	/** @param {Json} chunk */
+	add(chunk) {
+		if (chunk.type === "start") chunk.messageId = this.#draft.message.id;
+		if (chunk.type === "finish") this.#finishReason = chunk.finishReason;
+		if (chunk.type === "tool-output-error") chunk.errorText = this.#draft.explain(chunk);
+		this.#draft.add(chunk);
+		return savedAfter.test(chunk.type) && !chunk.preliminary;
+	}
+
+	isWhole() {
+		return orderlyFinishes.includes(this.#finishReason);
+	}
+
+	endings() {
+		return this.#draft.endings();
+	}
+
+	/** @param {string} toolCallId */
+	noteQuestion(toolCallId) {
+		return this.#draft.noteQuestion(toolCallId);
+	}
+
+	/** @type {Reply["snapshot"]} */
+	snapshot(stage) {
+		return stage === "whole" ? new Draft(this.#draft.message).message : this.#draft.cutOff({ keepWaiting: stage === "open" });
+	}
+
+	/** Replaces the reply, unless it is gone, or a later prompt follows it. @param {Json[]} messages @param {Json} message */
+	place(messages, message) {
+		const index = messages.findLastIndex(({ id, role }) => id === message.id || role === "user");
+		const isOwn = messages[index]?.id === message.id && messages[index].role === "assistant";
+		return isOwn ? messages.with(index, message) : undefined;
+	}
+}
