@@ -10,10 +10,11 @@
 // only Go. "make check-js" fails if it is stale, and checks the modules against
 // client.d.mts.
 //
-// The npm package has two more entry points, which the relay does not serve:
-// ai-sdk.mjs for a page and ai-sdk-server.mjs for its server. They make a chat
-// with Vercel's AI SDK, as docs/protocols/chat.md specifies. Their parts are in
-// the folder ai-sdk, and what does not depend on a chat's format is in the folder
-// chat. They import client.mjs and never src, so that a program has one
-// SluiceError.
+// The npm package has three more entry points, which the relay does not serve.
+// ai-sdk.mjs for a page and ai-sdk-server.mjs for its server make a chat with
+// Vercel's AI SDK, as docs/protocols/chat.md specifies. ag-ui.mjs serves the
+// threads of an AG-UI agent, as docs/protocols/ag-ui.md specifies. Both chats
+// run on the core in the folder chat, of which format.mjs is the first to read.
+// The folders ai-sdk and ag-ui hold what is special to each. They import
+// client.mjs and never src, so that a program has one SluiceError.
 package js

@@ -11,9 +11,10 @@
  * @template {Reply} R
  * @typedef {object} Format
  * @property {(body: any) => Posted} parse Checks a post, or throws a Refusal.
- * @property {(posted: Posted, stored: any, start: {run: string, cursor: string}) => R} accept Applies it to what the database has, or throws a Refusal. It runs in the transaction, perhaps more than once.
+ * @property {(posted: Posted, stored: any, start: Start) => R} accept Applies it to what the database has, or throws a Refusal. It runs in the transaction, perhaps more than once.
  * @property {JoinOf} joinOf
  */
+/** @typedef {{run: string, cursor: string, isNewSession: boolean}} Start The new run, a cursor from before its first event, and whether the relay has no such session yet. */
 /** @typedef {(chunk: Json) => {id: string, member: string} | undefined} JoinOf For a delta that may be joined with the next: what it continues, and the member that has its text. */
 /**
  * @typedef {object} Reply What one run writes.

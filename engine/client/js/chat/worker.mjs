@@ -8,13 +8,15 @@ import { checkOptions, copyOf, demand, interruptedText } from "./wire.mjs";
 
 /** @import { ChatsOptions, Post } from "../ai-sdk-server.mjs" */
 /** @import { Client, Command, ListedSession, Session } from "../client.mjs" */
-/** @import { Format, Reply } from "./format.mjs" */
+/** @import { Format, Reply, Start } from "./format.mjs" */
 /** @import { Generate, Shared, Turn } from "./run.mjs" */
 /** @typedef {{run?: Run, done?: Promise<unknown>}} Slot A chat that this worker is serving. It has no run while its post is checked. */
 
 const busyText = "This chat is still replying.";
-const closingText = "The server is restarting. Try again.";
+export const closingText = "The server is restarting. Try again.";
 const noRelayText = "The server cannot reach the relay. Try again.";
+/** How long close lets replies go on. */
+export const defaultWait = 20_000;
 /** How long close waits for the aborted replies to be saved, and then for the relay to confirm their ends. */
 const closingTime = 4000;
 /** How long a host is kept waiting for the last save and the relay, once a reply is over. It outlasts the client's default timeout. */
@@ -39,6 +41,7 @@ export class Worker {
 		const report = (/** @type {unknown} */ error) => void Promise.resolve(error).then(onProblem).catch(console.error);
 		const interval = heartbeatIntervalOf(interruptAfter);
 		const sluice = connect({ ...clientOptions, onProblem: report, commands: { "control.cancel": (command) => this.#stop(command) } });
+		this.report = report;
 		this.#format = format;
 		this.#agent = options.agent ?? "client";
 		this.#shared = { sluice, interval, publishPrompts, update, joinOf: format.joinOf, report };
@@ -66,7 +69,7 @@ export class Worker {
 	/** @param {{wait?: number}} [options] */
 	async close(options = {}) {
 		checkOptions("close", options, (name) => name === "wait");
-		const { wait = 20_000 } = options;
+		const { wait = defaultWait } = options;
 		demand(wait >= 0 && wait < 2 ** 31, "wait must be a number of milliseconds");
 		this.#closed ??= this.#drain(wait);
 		return this.#closed;
@@ -117,7 +120,7 @@ export class Worker {
 		const session = openSession(sluice, name, attributes, row?.position?.epoch ?? 0);
 		try {
 			const id = crypto.randomUUID();
-			const reply = await this.#savePost(name, posted, { run: id, cursor });
+			const reply = await this.#savePost(name, posted, { run: id, cursor, isNewSession: !row });
 			slot.run = new Run(this.#shared, session, id, reply);
 			if (this.#isInterrupting) slot.run.abort("interrupted");
 			void this.#listen(cursor);
@@ -137,7 +140,7 @@ export class Worker {
 		throw new Refusal(503, noRelayText);
 	}
 
-	/** @param {string} name @param {Posted} posted @param {{run: string, cursor: string}} start */
+	/** @param {string} name @param {Posted} posted @param {Start} start */
 	async #savePost(name, posted, start) {
 		/** @type {R | undefined} */
 		let accepted;

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { Threads } from "../ag-ui.mjs";
 import { SluiceTransport } from "../ai-sdk.mjs";
 import { Chats } from "../ai-sdk-server.mjs";
 import { connect } from "../client.mjs";
@@ -27,6 +28,7 @@ function declared(file, name) {
 const sluice = connect({ url, token: "t", onProblem() {} });
 const transport = new SluiceTransport({ sluice, session: "s" });
 const chats = new Chats({ url, token: "t", update() {} });
+const threads = new Threads({ url, token: "t", load: () => undefined, update() {} });
 const signal = AbortSignal.abort(new Error("accepted"));
 
 /** @type {[string, string, (options: any) => unknown][]} */
@@ -44,6 +46,11 @@ const calls = [
 	["ai-sdk", "WatchOptions", (options) => transport.watch({ ...options, onChange() {}, signal })],
 	["ai-sdk-server", "ChatsOptions", (options) => new Chats({ ...options, url, token: "t", update() {} })],
 	["ai-sdk-server", "Post", (options) => chats.start(options, () => assert.fail("it has started"))],
+	["ag-ui", "ThreadsOptions", (options) => new Threads({ ...options, url, token: "t", load() {}, update() {} })],
+	["ag-ui", "RunRequest", (options) => threads.run(options).next()],
+	["ag-ui", "ThreadRequest", (options) => threads.connect(options).next()],
+	["ag-ui", "ThreadRequest", (options) => threads.stop(options)],
+	["ag-ui", "ThreadRequest", (options) => threads.status(options)],
 ];
 for (const [file, name, call] of calls) {
 	// Most calls then fail for a value, so that they need no relay.

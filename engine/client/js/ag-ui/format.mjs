@@ -1,0 +1,62 @@
+// AG-UI as a format of the core in ../chat. Nothing that is posted is trusted, but only what the core reads is checked here.
+import { check, Refusal } from "../chat/format.mjs";
+import { AgentReply } from "./reply.mjs";
+import { maxMessages, noThreadText, settled, tooLargeText } from "./thread.mjs";
+
+/** @import { Agent, Answerer, ResumeEntry } from "../ag-ui.mjs" */
+/** @import { Format } from "../chat/format.mjs" */
+/** @import { Json } from "../chat/wire.mjs" */
+/** @typedef {{threadId: string, runId: string, messages: Json[], state?: unknown, resume?: ResumeEntry[], forwardedProps?: Json}} Input */
+/** @typedef {{owner: string, input: Input, agent: Agent, answer?: Answerer, onAccept: (reply: AgentReply) => void}} Post */
+
+const maxPostLength = 32 << 20;
+const maxAnswers = 1000;
+
+/** @param {unknown} value */
+const isString = (value) => typeof value === "string";
+
+/** @param {any} message */
+function isMessage(message) {
+	const calls = message?.toolCalls ?? [];
+	const areCalls = Array.isArray(calls) && calls.every((call) => isString(call?.id) && isString(call.function?.name));
+	return areCalls && isString(message?.id) && isString(message.role);
+}
+
+/** @param {any} entry */
+const isAnswer = (entry) => isString(entry?.interruptId) && ["resolved", "cancelled"].includes(entry.status);
+
+/** @param {Post} post @returns {Post} */
+function parse(post) {
+	const json = JSON.stringify(post.input);
+	if (json.length > maxPostLength) throw new Refusal(413, tooLargeText);
+	/** @type {Input} */
+	const input = JSON.parse(json);
+	const { runId, messages } = input;
+	const resume = input.resume ?? [];
+	check(isString(runId) && runId !== "" && runId.length <= 128, "The run needs an ID of 1 to 128 characters.");
+	check(Array.isArray(messages) && messages.every(isMessage), "The post needs a list of messages, each with an ID and a role.");
+	if (messages.length > maxMessages) throw new Refusal(413, tooLargeText);
+	check(Array.isArray(resume) && resume.length <= maxAnswers && resume.every(isAnswer), "Each answer needs an interrupt's ID and a status.");
+	check(new Set(resume.map(({ interruptId }) => interruptId)).size === resume.length, "An interrupt takes only one answer.");
+	// Adapters also take an answer from here, with which a user could overrule staff.
+	if (post.answer) delete input.forwardedProps?.command;
+	return { ...post, input };
+}
+
+/** @type {Format<Post, AgentReply>} */
+export const format = {
+	parse,
+	accept(post, thread, start) {
+		// The browser chooses the ID, which may name a session that is no thread at all.
+		const isAllowed = thread ? thread.owner === post.owner : start.isNewSession;
+		if (!isAllowed) throw new Refusal(404, noThreadText);
+		const before = thread ? settled(thread) : { owner: post.owner, messages: [], state: {}, interrupts: [], questions: [], abandoned: [] };
+		const reply = new AgentReply(post, before, start);
+		post.onAccept(reply);
+		return reply;
+	},
+	joinOf({ type, messageId, toolCallId, metadata }) {
+		const isDelta = type === "REASONING_MESSAGE_CONTENT" || type === "TOOL_CALL_ARGS";
+		return isDelta && !metadata ? { id: toolCallId ?? messageId, member: "delta" } : undefined;
+	},
+};
