@@ -1,0 +1,69 @@
+import { CopilotChat, CopilotChatAssistantMessage, CopilotKitProvider, useAgent, useInterrupt } from "@copilotkit/react-core/v2";
+import { useEffect, useState } from "react";
+import { createRoot } from "react-dom/client";
+
+// With rehype-harden 1.1.12, CopilotKit's Markdown stays at a paragraph's first word unless each text gets a new key.
+const { MarkdownRenderer } = CopilotChatAssistantMessage;
+/** @param {import("react").ComponentProps<typeof MarkdownRenderer>} props */
+const Markdown = (props) => <MarkdownRenderer key={props.content} mode="static" {...props} />;
+const messageView = { assistantMessage: { markdownRenderer: Markdown } };
+
+/** @param {{threadId: string}} props */
+function Chat({ threadId }) {
+	useInterrupt({
+		render: ({ interrupt, resolve }) => <p className="question">
+			{interrupt?.message}
+			<button onClick={() => resolve({ approved: true })}>Allow</button>
+			<button onClick={() => resolve({ approved: false })}>Deny</button>
+		</p>,
+	});
+
+	// CopilotChat connects when it is mounted, so a new key reconnects it. The input box's text must outlive that.
+	const { agent } = useAgent();
+	const [key, setKey] = useState(0);
+	const [isBehind, setBehind] = useState(false);
+	const [draft, setDraft] = useState("");
+	const [problem, setProblem] = useState("");
+	useEffect(() => {
+		if (!isBehind) return undefined;
+		const timer = setTimeout(() => {
+			setBehind(false);
+			setKey((old) => old + 1);
+		}, 2000);
+		return () => clearTimeout(timer);
+	}, [isBehind]);
+
+	/** @param {any} failure CopilotKit's type for it is mixed with that of a div's onError. */
+	function onError({ error, code, context }) {
+		const isFromRun = code === "agent_run_error_event";
+		if (isFromRun || error.status < 500) setProblem(error.message);
+		if (isFromRun && !context.runtimeErrorCode) return; // only a refusal, such as 409, means that this tab is behind
+		setBehind(true);
+
+		// Reconnecting removes a prompt that the server has not saved.
+		const last = agent.messages.at(-1);
+		const prompt = last?.role === "user" && typeof last.content === "string" ? last.content : "";
+		if (isFromRun || code === "agent_run_failed") setDraft((typed) => typed || prompt);
+	}
+
+	/** @param {string} text */
+	function onChange(text) {
+		setDraft(text);
+		setProblem("");
+	}
+
+	return <>
+		<p role="alert">{problem || (isBehind && "Reconnecting…")}</p>
+		<CopilotChat key={key} threadId={threadId} onError={onError} input={{ value: draft, onChange }} messageView={messageView} />
+	</>;
+}
+
+// A thread belongs to the user who first posts to it, so nobody may be able to guess a new one's ID.
+if (!location.hash) history.replaceState(null, "", `#${crypto.randomUUID()}`);
+addEventListener("hashchange", () => location.reload());
+
+createRoot(/** @type {HTMLElement} */ (document.getElementById("root"))).render(
+	<CopilotKitProvider runtimeUrl="/copilotkit" useSingleEndpoint={false} enableInspector={false}>
+		<Chat threadId={location.hash.slice(1)} />
+	</CopilotKitProvider>,
+);
