@@ -4,7 +4,7 @@ import { connect } from "@sluice-relay/client";
 import { SluiceTransport } from "@sluice-relay/client/ai-sdk";
 import { lastAssistantMessageIsCompleteWithToolCalls } from "ai";
 import { useEffect, useMemo, useState } from "react";
-import { Composer, Message, Question } from "./views.jsx";
+import { Approvals, Composer, Message, Question } from "./views.jsx";
 
 /** @import { Event } from "@sluice-relay/client" */
 /** @import { Refusal } from "@sluice-relay/client/ai-sdk" */
@@ -35,7 +35,7 @@ export function Chat({ id, url, session }) {
 	}), [sluice, session, api]);
 	const [questions, setQuestions] = useState(/** @type {Event[]} */ ([]));
 	const [refusal, setRefusal] = useState(/** @type {Refusal | undefined} */ (undefined));
-	const { messages, setMessages, sendMessage, regenerate, resumeStream, addToolOutput, status, error } = useChat({
+	const { messages, setMessages, sendMessage, regenerate, resumeStream, addToolOutput, addToolApprovalResponse, status, error } = useChat({
 		transport,
 		resume: true,
 		sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls,
@@ -67,7 +67,8 @@ export function Chat({ id, url, session }) {
 	const problem = error ?? refusal?.error;
 	return <main>
 		{messages.map((message) => <Message key={message.id} {...{ message, isBusy, sendMessage, regenerate }} />)}
-		{questions.map((question) => <Question key={question.id} question={question} answer={(option) => transport.answer(question, option)} />)}
+		{!isBusy && <Approvals message={messages.at(-1)} {...{ error, addToolApprovalResponse, sendMessage }} />}
+		{questions.map((question) => <Question key={question.id} text={String(question.data?.prompt)} answer={(option) => transport.answer(question, option)} />)}
 		{problem && <p role="alert">{problem.message}</p>}
 		<Composer isBusy={isBusy} refusal={refusal} send={sendMessage} stop={() => transport.stop()} />
 	</main>;

@@ -1,11 +1,12 @@
 import { readFileSync } from "node:fs";
+import { unescape } from "node:querystring";
 import { serve } from "@hono/node-server";
 import { serveStatic } from "@hono/node-server/serve-static";
 import { connect } from "@sluice-relay/client";
 import { Chats } from "@sluice-relay/client/ai-sdk/server";
 import { Hono } from "hono";
 import { importPKCS8, SignJWT } from "jose";
-import { reply } from "./agent.mjs";
+import { approvable, reply, staff } from "./agent.mjs";
 import { guard, load, remove, update, userOf } from "./stand-ins.mjs";
 
 const url = process.env.SLUICE_URL ?? "http://127.0.0.1:8787";
@@ -14,7 +15,7 @@ const app = new Hono();
 app.use(async (c, next) => {
 	const refusal = guard(c.req.raw);
 	if (refusal) return refusal;
-	c.set("user", userOf(c.req.raw.headers));
+	if (c.req.path !== "/wake") c.set("user", userOf(c.req.raw.headers));
 	return next();
 });
 
@@ -30,18 +31,38 @@ app.get("/token", async (c) => {
 });
 
 const token = () => sign({ sub: "server", scope: "sluice:publish sluice:observe" });
-const chats = new Chats({ url, token, agent: "chat", update, publishPrompts: true });
+const chats = new Chats({ url, token, agent: "chat", update, staff, publishPrompts: true });
 /** @param {string} user @param {string} id */
 const sessionOf = (user, id) => `${encodeURIComponent(user)}:${id}`;
+/** Returns the user of a chat's session, or "" for any other value. @param {unknown} session */
+const ownerOf = (session) => typeof session === "string" ? unescape(/^([^:]+):[\w-]{1,64}$/.exec(session)?.[1] ?? "") : "";
 
 app.post("/chats/:id{[\\w-]{1,64}}", async (c) => {
 	const { user } = c.var;
 	const body = await c.req.json().catch(() => null);
-	const post = { session: sessionOf(user, c.req.param("id")), attributes: { chatuser: user, sluiceperson: user }, body };
+	const post = { session: sessionOf(user, c.req.param("id")), attributes: { chatuser: user, sluiceperson: user }, body, approvable };
 	return chats.start(post, (turn) => reply(user, turn));
 });
 
-app.get("/chats/:id{[\\w-]{1,64}}", (c) => c.json(load(sessionOf(c.var.user, c.req.param("id")))));
+/** @param {string} user @param {string} session */
+function resume(user, session) {
+	return chats.resume({ session, attributes: { chatuser: user, sluiceperson: user } }, (turn) => reply(user, turn));
+}
+
+// `sluice forward` posts here. It needs no login, because `resume` asks the relay for the answer.
+app.post("/wake", async (c) => {
+	/** @type {any} */
+	const event = await c.req.json().catch(() => null);
+	const user = ownerOf(event?.sluiceasker);
+	return user ? resume(user, event.sluiceasker) : c.text("The event names no chat.", 400);
+});
+
+app.get("/chats/:id{[\\w-]{1,64}}", (c) => {
+	const session = sessionOf(c.var.user, c.req.param("id"));
+	resume(c.var.user, session).catch(console.error); // the transcript must not wait for the relay
+	return c.json(load(session));
+});
+
 app.get("/me", (c) => c.json({ url, prefix: sessionOf(c.var.user, "") }));
 
 const sluice = connect({ url, token });

@@ -16,11 +16,12 @@ export function userOf(headers) {
 }
 
 /** Returns the response that refuses a request, or nothing to admit it. @param {Request} request */
-export function guard({ method, headers }) {
-	if (!find(headers)) return new Response("Sign in.", { status: 401, headers: { "www-authenticate": 'Basic realm="chat"' } });
+export function guard({ method, url, headers }) {
+	const needsLogin = new URL(url).pathname !== "/wake";
+	if (needsLogin && !find(headers)) return new Response("Sign in.", { status: 401, headers: { "www-authenticate": 'Basic realm="chat"' } });
 	if (method !== "POST") return undefined;
 	// Another site cannot make a browser post JSON here.
-	if (!headers.get("content-type")?.startsWith("application/json")) return new Response("Post JSON.", { status: 403 });
+	if (needsLogin && !headers.get("content-type")?.startsWith("application/json")) return new Response("Post JSON.", { status: 403 });
 	const bytes = Number(headers.get("content-length") ?? Infinity);
 	return bytes <= 4 * 1024 * 1024 ? undefined : new Response("The post is too large.", { status: 413 });
 }
@@ -51,17 +52,17 @@ export function remove(session) {
 	rmSync(fileOf(session), { force: true });
 }
 
-/** @param {string} user @param {number} euros */
-export function pay(user, euros) {
-	console.log(`paid ${euros} euros to ${user}`);
+/** A payment service pays once for each key. @param {string} user @param {number} euros @param {{idempotencyKey: string}} options */
+export function pay(user, euros, { idempotencyKey }) {
+	console.log(`paid ${euros} euros to ${user} with the key ${idempotencyKey}`);
 	return `Refunded ${euros} euros.`;
 }
 
-/** Calls a tool if you say "refund" or "time zone". Otherwise it slowly repeats your words and your files' types, or a tool's result. */
+/** Calls a tool if you say "refund", "large refund" or "time zone". Otherwise it slowly repeats your words and your files' types, or a tool's result. */
 export const model = new MockLanguageModelV4({
 	async doStream({ prompt, abortSignal }) {
-		const parts = /** @type {{text?: string, mediaType?: string, output?: {value: string}}[]} */ (prompt.at(-1)?.content);
-		const chunks = respondTo(parts.map((part) => part.text ?? part.mediaType ?? part.output?.value).join(" "));
+		const parts = /** @type {{text?: string, mediaType?: string, output?: {value?: string}}[]} */ (prompt.at(-1)?.content);
+		const chunks = respondTo(parts.map((part) => part.text ?? part.mediaType ?? part.output?.value).join(" ").trim() || "It was not approved.");
 		const stream = simulateReadableStream({ chunks, chunkDelayInMs: 50 });
 		return { stream: stream.pipeThrough(new TransformStream(), { signal: abortSignal }) };
 	},
@@ -70,6 +71,7 @@ export const model = new MockLanguageModelV4({
 /** @param {string} text @returns {object[]} */
 function respondTo(text) {
 	if (text === "refund") return call("refund", { euros: 5 });
+	if (text === "large refund") return call("largeRefund", { euros: 500 });
 	if (text === "time zone") return call("timeZone", {});
 	const words = text.split(/(?= )/).map((delta) => ({ type: "text-delta", id: "text", delta }));
 	return [{ type: "text-start", id: "text" }, ...words, { type: "text-end", id: "text" }, finish("stop", words.length)];

@@ -3,7 +3,6 @@ import { getToolName, isToolUIPart } from "ai";
 import { useEffect, useLayoutEffect, useRef, useState } from "react";
 
 /** @import { UseChatHelpers } from "@ai-sdk/react" */
-/** @import { Event } from "@sluice-relay/client" */
 /** @import { Refusal } from "@sluice-relay/client/ai-sdk" */
 /** @import { UIMessage } from "ai" */
 /** @typedef {UseChatHelpers<UIMessage>} Chat */
@@ -22,21 +21,38 @@ export function Message({ message: { id, role, parts }, isBusy, sendMessage, reg
 	</article>;
 }
 
+/** @type {Record<string, string>} */
+const outcomes = { "approval-requested": "needs approval", "output-available": "done", "output-denied": "denied", "output-error": "failed" };
+
 /** @param {{part: UIMessage["parts"][number]}} props */
 function Part({ part }) {
 	if (part.type === "text") return <p>{part.text}</p>;
 	if (part.type === "file") return <p className="note">[{part.filename ?? part.mediaType}]</p>;
 	if (!isToolUIPart(part)) return null;
-	const outcome = part.state === "output-available" ? "done" : part.state === "output-error" ? "failed" : "working";
-	return <p className="note">[{getToolName(part)}: {outcome}]</p>;
+	return <p className="note">[{getToolName(part)}: {outcomes[part.state] ?? "working"}]</p>;
 }
 
-/** @param {{question: Event, answer: (option: string) => Promise<void>}} props */
-export function Question({ question, answer }) {
+/** The refunds that the user may approve. @param {{message?: UIMessage} & Pick<Chat, "error" | "addToolApprovalResponse" | "sendMessage">} props */
+export function Approvals({ message, error, addToolApprovalResponse, sendMessage }) {
+	/** @param {string} id @param {string} option */
+	async function answer(id, option) {
+		await addToolApprovalResponse({ id, approved: option === "allow" });
+		await sendMessage();
+	}
+	const refunds = message?.parts.filter(isToolUIPart).filter((part) => getToolName(part) === "refund") ?? [];
+	if (error && refunds.some(({ state }) => state === "approval-responded")) return <button onClick={() => sendMessage()}>Send the answer again</button>;
+	return refunds.filter((part) => part.state === "approval-requested").map(({ input, approval: { id } }) => {
+		const { euros } = /** @type {{euros: number}} */ (input);
+		return <Question key={id} text={`Refund ${euros} euros?`} answer={(option) => answer(id, option)} />;
+	});
+}
+
+/** @param {{text: string, answer: (option: string) => Promise<void>}} props */
+export function Question({ text, answer }) {
 	const section = useRef(/** @type {HTMLElement | null} */ (null));
 	const isSettling = useSettling(section);
 	return <section ref={section}>
-		<strong>{String(question.data?.prompt)}</strong>
+		<strong>{text}</strong>
 		<Command run={() => answer("allow")} isSettling={isSettling}>Allow</Command>
 		<Command run={() => answer("deny")} isSettling={isSettling}>Deny</Command>
 	</section>;

@@ -9,12 +9,18 @@ const unapprovedNote = "Its question was not approved.";
 const unapprovedText = `The call has no result. ${unapprovedNote}`;
 /** Begins the ID of a saved approval whose tool has gone on after an earlier question. The worker that ends the call may be another. */
 const laterPrefix = "later:";
+const firstPrefix = "first:";
 
 /** @param {Json} part */
 export const isCall = (part) => part.type === "dynamic-tool" || part.type.startsWith("tool-");
 
 /** @param {Json} part @returns {string} */
 export const toolNameOf = (part) => part.toolName ?? part.type.slice("tool-".length);
+
+/** Reports whether a part has the SDK's own request for approval. One that `ask` has saved is answered through the relay. @param {Json} part */
+export function awaitsApproval({ state, approval }) {
+	return state === "approval-requested" && typeof approval?.id === "string" && ![firstPrefix, laterPrefix].some((prefix) => approval.id.startsWith(prefix));
+}
 
 /** Sets the members that have a value. @param {Json} target @param {Json} members */
 function assignDefined(target, members) {
@@ -37,6 +43,7 @@ export function endOfCall(part) {
 	const { toolCallId, state, approval } = part;
 	const isUnapproved = state === "approval-requested" && !approval?.id?.startsWith(laterPrefix);
 	if (state === "input-streaming") return [{ type: "tool-input-error", toolCallId, toolName: toolNameOf(part), input: {}, errorText: noResultText }];
+	if (state === "approval-responded" && approval?.approved === false) return [{ type: "tool-output-denied", toolCallId }];
 	const hasEnded = state.startsWith("output-") && !part.preliminary;
 	return hasEnded ? [] : [{ type: "tool-output-error", toolCallId, errorText: isUnapproved ? unapprovedText : noResultText }];
 }
@@ -109,7 +116,7 @@ export class Draft {
 	#waitingFormOf(part) {
 		const asked = this.#asked.get(part);
 		if (!asked?.waiting || endOfCall(part).length === 0) return undefined;
-		const id = (asked.hasGoneOn ? laterPrefix : "first:") + part.toolCallId;
+		const id = (asked.hasGoneOn ? laterPrefix : firstPrefix) + part.toolCallId;
 		return { ...part, state: "approval-requested", approval: { id }, output: undefined, preliminary: undefined };
 	}
 
@@ -121,7 +128,8 @@ export class Draft {
 			if (part.state === "streaming") part.state = "done";
 			if (!isCall(part) || (keepWaiting && waiting[index])) continue;
 			const [end] = endOfCall(part);
-			if (end) copy.#fail(part, end.errorText);
+			if (end?.type === "tool-output-denied") part.state = "output-denied";
+			else if (end) copy.#fail(part, end.errorText);
 		}
 		return copy.message;
 	}

@@ -1,4 +1,6 @@
 // The AI SDK as a format of the core in ../chat: a chat is a list of messages, and a run writes the last of them.
+import { demand } from "../chat/wire.mjs";
+import { keyAt, waitingIn } from "./approvals.mjs";
 import { Draft, isCall, toolNameOf } from "./draft.mjs";
 import { accept, parsePost } from "./post.mjs";
 import { chunksOf } from "./replay.mjs";
@@ -12,10 +14,13 @@ const savedAfter = /^(finish-step|reset-step|tool-input-available|tool-output-\w
 /** The SDK runs a step's tools only after these. After any other, an open call may be one of the server's. */
 const orderlyFinishes = [undefined, "stop", "tool-calls"];
 
+/** @param {Json} part */
+const isApproved = ({ state, approval }) => state === "approval-responded" && approval.approved;
+
 /** @param {((url: URL) => boolean) | undefined} allowURL @returns {Format<Posted, MessageReply>} */
 export function formatOf(allowURL) {
 	return {
-		parse: parsePost,
+		parse: (/** @type {any} */ { body, approvable, verdicts }) => verdicts ? { verdicts } : parsePost(body, approvable),
 		accept: (posted, transcript, { run }) => new MessageReply(accept(posted, transcript, run, allowURL)),
 		joinOf({ type, id, toolCallId }) {
 			if (type === "reasoning-delta") return { id, member: "delta" };
@@ -33,22 +38,33 @@ export class MessageReply {
 
 	/** @param {Accepted} accepted */
 	constructor(accepted) {
-		const { messages, reply, prompt, title } = accepted;
+		const { messages, reply, prompt, title, abandoned } = accepted;
 		this.#accepted = accepted;
 		this.#draft = new Draft(reply);
 		this.messages = messages;
-		/** A new reply is saved at once, while it is still empty. */
-		this.saved = messages.at(-1) === reply ? messages : [...messages, reply];
+		/** Whether a call still lacks its approval. The run then only tells the tabs of the answers so far (R5111). */
+		this.isWaiting = waitingIn([reply]).length > 0;
+		/** A new reply is saved at once, while it is still empty. An approved call is saved as cut off, so that no other run finds it to run. */
+		this.saved = [...messages.filter((message) => message !== reply), this.isWaiting ? reply : this.#draft.cutOff()];
+		this.abandoned = abandoned;
 		this.prompt = prompt;
 		this.title = title;
 	}
+
+	/** @param {string} toolCallId */
+	keyOf = (toolCallId) => {
+		const { reply } = this.#accepted;
+		const index = reply.parts.findLastIndex((/** @type {Json} */ part) => part.toolCallId === toolCallId && isApproved(part));
+		demand(index >= 0, "keyOf takes the ID of a call that was approved for this run");
+		return keyAt(reply, index);
+	};
 
 	/** @param {Outlet} outlet */
 	async begin({ encoder }) {
 		const { reply, results } = this.#accepted;
 		await encoder.add({ type: "start", messageId: reply.id, messageMetadata: reply.metadata });
 		for (const chunk of chunksOf(reply)) await encoder.repeat(chunk);
-		for (const part of reply.parts.filter(isCall)) encoder.calls.adopt(part.toolCallId, toolNameOf(part));
+		for (const part of reply.parts.filter(isCall)) encoder.calls.adopt(part.toolCallId, toolNameOf(part), isApproved(part));
 		for (const chunk of results) await encoder.add(chunk);
 	}
 
@@ -81,6 +97,7 @@ export class MessageReply {
 
 	/** Replaces the reply, unless it is gone, or a later prompt follows it. @param {Json[]} messages @param {Json} message */
 	place(messages, message) {
+		if (this.isWaiting) return messages; // another worker may have saved the next answer already
 		const index = messages.findLastIndex(({ id, role }) => id === message.id || role === "user");
 		const isOwn = messages[index]?.id === message.id && messages[index].role === "assistant";
 		return isOwn ? messages.with(index, message) : undefined;

@@ -3,7 +3,7 @@ import { Draft, endOfCall, isCall, toolNameOf } from "./draft.mjs";
 
 /** @import { Json } from "../chat/wire.mjs" */
 
-/** @param {Json} message whose calls have all ended @returns {Json[]} */
+/** @param {Json} message whose calls have all ended, or have an approval @returns {Json[]} */
 export function chunksOf({ parts }) {
 	return parts.flatMap((/** @type {Json} */ part, /** @type {number} */ index) => {
 		const { type, text, citations, providerMetadata } = part;
@@ -24,11 +24,19 @@ export function cutOffChunksOf(reply) {
 
 /** The input comes as a delta, because a tool-input-available would make each tab run the tool again. @param {Json} part */
 function chunksOfCall(part) {
-	const { toolCallId, title, toolMetadata, providerExecuted } = part;
+	const { toolCallId, title, toolMetadata, providerExecuted, state, approval } = part;
 	const call = { toolCallId, toolName: toolNameOf(part), dynamic: part.type === "dynamic-tool" || undefined, title, toolMetadata, providerExecuted };
+	const output = { type: `tool-${state}`, toolCallId, output: part.output, errorText: part.errorText, providerMetadata: part.resultProviderMetadata };
 	return [
 		{ type: "tool-input-start", ...call, providerMetadata: part.callProviderMetadata },
 		{ type: "tool-input-delta", toolCallId, inputTextDelta: JSON.stringify(part.input ?? {}) },
-		{ type: `tool-${part.state}`, toolCallId, output: part.output, errorText: part.errorText, providerMetadata: part.resultProviderMetadata },
+		...(approval ? chunksOfApproval(toolCallId, approval) : []),
+		...(state.startsWith("output-") ? [output] : []),
 	];
+}
+
+/** @param {string} toolCallId @param {Json} approval */
+function chunksOfApproval(toolCallId, { id: approvalId, descriptor, inputSchemaInput, requestReason, isAutomatic, signature, approved, reason }) {
+	const request = { type: "tool-approval-request", toolCallId, approvalId, approvalDescriptor: descriptor, inputSchemaInput, reason: requestReason, isAutomatic, signature };
+	return approved === undefined ? [request] : [request, { type: "tool-approval-response", approvalId, approved, reason }];
 }

@@ -6,7 +6,7 @@ import { abortable } from "./signals.mjs";
 
 export class Calls {
 	#emit;
-	/** @type {Map<string, {tool: object, cause?: string}>} the calls without an end, by the format's ID */
+	/** @type {Map<string, {tool: object, cause?: string, mayAsk: boolean}>} the calls without an end, by the format's ID */
 	#open = new Map();
 	/** @type {Set<() => void>} */
 	#waiting = new Set();
@@ -16,16 +16,16 @@ export class Calls {
 		this.#emit = emit;
 	}
 
-	/** Learns a call that an earlier run has requested. @param {string} toolCallId @param {string} name */
-	adopt(toolCallId, name) {
-		this.#open.set(toolCallId, { tool: { name, call_id: toolCallId } });
+	/** Learns a call that an earlier run has requested. @param {string} toolCallId @param {string} name @param {boolean} [mayAsk] whether its tool runs in this run */
+	adopt(toolCallId, name, mayAsk = false) {
+		this.#open.set(toolCallId, { tool: { name, call_id: toolCallId }, mayAsk });
 	}
 
 	/** Publishes the start or the end of a call, and ignores other chunks. @param {Json} chunk */
 	async publish({ type, toolCallId, toolName, input, output, errorText, preliminary }) {
 		if (type === "tool-input-available") {
 			const tool = { name: toolName, call_id: toolCallId };
-			this.#open.set(toolCallId, { tool, cause: await this.#emit("tool.requested", { tool, args: input }) });
+			this.#open.set(toolCallId, { tool, mayAsk: true, cause: await this.#emit("tool.requested", { tool, args: input }) });
 			for (const wake of this.#waiting) wake();
 			this.#waiting.clear();
 			return;
@@ -41,7 +41,7 @@ export class Calls {
 
 	/** Returns the ID of a call's event. The SDK may start a tool before its chunk is published. @param {string} toolCallId @param {AbortSignal} signal */
 	async causeOf(toolCallId, signal) {
-		while (!this.#open.get(toolCallId)?.cause) {
+		while (!this.#open.get(toolCallId)?.mayAsk) {
 			await abortable(new Promise((resolve) => this.#waiting.add(() => resolve(undefined))), signal);
 		}
 		return this.#open.get(toolCallId)?.cause;

@@ -11,7 +11,7 @@ import { aliveType, checkOptions, copyOf, failedText, interruptedText } from "./
 /** @import { Turn as FullTurn, Usage } from "../ai-sdk-server.mjs" */
 /** @import { JoinOf, Reply } from "./format.mjs" */
 /** @import { Json } from "./wire.mjs" */
-/** @typedef {Omit<FullTurn<any>, "messages">} Turn */
+/** @typedef {Omit<FullTurn<any>, "messages" | "keyOf">} Turn */
 /** @typedef {(turn: Turn) => ReadableStream<Json> | PromiseLike<ReadableStream<Json>>} Generate */
 /** @typedef {{sluice: Client, interval: number, publishPrompts: boolean, update: (session: string, change: (stored: any) => any) => unknown, joinOf: JoinOf, report: (error: unknown) => void}} Shared What all runs of a worker use. */
 /** @typedef {"stopped" | "interrupted" | "lost"} Cause */
@@ -171,7 +171,8 @@ export class Run {
 			await encoder.add({ type: "error", errorText });
 			return encoder.end("run.failed", failureOf(errorText));
 		}
-		if (!this.#cause) return encoder.end("run.finished", {});
+		// A Stop during the last save is too late: the transcript has the reply whole, with its open calls.
+		if (isOrderly || !this.#cause) return encoder.end("run.finished", {});
 		await encoder.add({ type: "abort" });
 		// Or sendAutomaticallyWhen would take the calls that have just been ended for results to post.
 		await encoder.add({ type: "finish", finishReason: "interrupted" });

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 var packages = nodetest.Packages{
 	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
 	Names: []string{
-		"playwright-core@1.66.1", "ai@7.1.25", "@ai-sdk/react@4.0.217", "react@19.3.1", "react-dom@19.3.1",
+		"playwright-core@1.66.1", "ai@7.1.27", "@ai-sdk/react@4.0.219", "react@19.3.1", "react-dom@19.3.1",
 		"zod@4.7.4", "hono@5.0.9", "@hono/node-server@2.2.0", "jose@6.3.3", "esbuild@0.28.2",
 	},
 }
@@ -75,7 +75,7 @@ func TestChatInChromium(t *testing.T) {
 	script := nodetest.Run(t, modules, map[string]any{
 		"root": root, "key": key, "relay": "http://" + relay.Addr, "devtools": nodetest.OpenBrowser(t),
 		"bundle": regexp.MustCompile(`esbuild page\.jsx .*`).FindString(manual.Page(t, "chat.md")), "slow": slow.On(),
-	}, "main.mjs", "controls.mjs", "faults.mjs", "messages.mjs", "user.mjs", "site.mjs", "paced.mjs")
+	}, "main.mjs", "approvals.mjs", "controls.mjs", "faults.mjs", "messages.mjs", "user.mjs", "site.mjs", "paced.mjs")
 
 	var line string
 	for script.Next(&line); line != "passed"; script.Next(&line) {

@@ -15,7 +15,7 @@ import (
 var nextPackages = nodetest.Packages{
 	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
 	Names: []string{
-		"playwright-core@1.66.1", "next@16.5.3", "ai@7.1.25", "@ai-sdk/react@4.0.217",
+		"playwright-core@1.66.1", "next@16.5.3", "ai@7.1.27", "@ai-sdk/react@4.0.219",
 		"react@19.3.1", "react-dom@19.3.1", "zod@4.7.4", "jose@6.3.3",
 	},
 }

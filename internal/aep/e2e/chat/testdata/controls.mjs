@@ -5,7 +5,7 @@ import { button, Chat, eventually, options } from "./user.mjs";
 
 /** @import { User } from "./user.mjs" */
 
-const asking = /** @type {const} */ (["[refund: working]", "Refund 5 euros?"]);
+const asking = /** @type {const} */ (["[credit: working]", "Refund 5 euros?"]);
 
 /** @param {User} alice */
 export async function stop(alice) {
@@ -82,22 +82,22 @@ export async function approve(alice, bob) {
 	await chat.open();
 
 	say("Deny and Stop both prevent a refund");
-	await chat.send(tabs[1], "refund");
+	await chat.send(tabs[1], "credit");
 	await button(tabs[0], "Deny").click();
-	await chat.ends("finished", "[refund: done] The refund was denied.");
+	await chat.ends("finished", "[credit: done] The refund was denied.");
 	const events = await chat.events("tool.*", "attention.requested");
 	const [call, asked] = events;
 	assert.deepEqual(events.map(({ type, run, cause }) => [type, run, cause]), [
 		["tool.requested", call.run, undefined], ["attention.requested", call.run, call.id], ["tool.completed", call.run, call.id],
 	]);
 	assert.deepEqual(asked.data?.for, ["alice"]);
-	await chat.send(tabs[0], "refund");
+	await chat.send(tabs[0], "credit");
 	await chat.streams(...asking);
 	await button(tabs[1], "Stop").click();
-	await chat.ends("cancelled", "[refund: failed]");
+	await chat.ends("cancelled", "[credit: failed]");
 
 	say("seven tabs find the open question");
-	await chat.send(tabs[0], "refund");
+	await chat.send(tabs[0], "credit");
 	await chat.streams(...asking);
 	while (tabs.length < 7) await chat.open();
 	await chat.streams(...asking);
@@ -107,8 +107,8 @@ export async function approve(alice, bob) {
 
 	say("an approval works from the seventh tab");
 	await button(tabs[6], "Allow").click();
-	await chat.ends("finished", "[refund: done] Refunded 5 euros.");
-	await eventually(() => alice.site.payments, ["paid 5 euros to alice"]);
+	await chat.ends("finished", "[credit: done] Refunded 5 euros.");
+	await eventually(() => alice.site.payments, ["paid 5 euros to alice with the key credit"]);
 	await chat.isSaved();
 	await chat.close();
 }
@@ -119,8 +119,8 @@ export async function doubleClick(alice) {
 	const chat = new Chat(alice, "order-8");
 	const tab = await chat.open((page) => page.setViewportSize({ width: 600, height: 800 }));
 	const paid = alice.site.payments.length;
-	await chat.send(tab, "two refunds");
-	await chat.streams("[refund: working] [refund: working]", asking[1], asking[1]);
+	await chat.send(tab, "two credits");
+	await chat.streams("[credit: working] [credit: working]", asking[1], asking[1]);
 	// The page itself makes the second click, so that a busy machine cannot delay it.
 	const second = await button(tab, "Allow").first().evaluateHandle((first) => {
 		const { x, y, width, height } = first.getBoundingClientRect();

@@ -99,16 +99,16 @@ export async function deadWorker(alice) {
 	const second = await chat.open();
 
 	say("every tab learns that a worker has vanished, and withdraws its question");
-	await chat.send(first, "refund");
-	await chat.streams("[refund: working]", "Refund 5 euros?");
+	await chat.send(first, "credit");
+	await chat.streams("[credit: working]", "Refund 5 euros?");
 	const frozen = site.freeze();
 	const since = performance.now();
 	const replacing = site.addWorker();
-	await chat.shows("assistant: [refund: failed]", interrupted, "Send");
+	await chat.shows("assistant: [credit: failed]", interrupted, "Send");
 	say(`that took ${Math.round(performance.now() - since)} ms`);
 	assert.equal((await chat.listed()).connected, true);
 	await replacing;
-	chat.lines.push("assistant: [refund: failed]");
+	chat.lines.push("assistant: [credit: failed]");
 	await chat.send(second, "Once more");
 	await chat.ends("finished", "Once more");
 
@@ -120,14 +120,14 @@ export async function deadWorker(alice) {
 	assert.deepEqual(site.payments, []);
 
 	say("a refund stays in the transcript when its worker is killed");
-	await chat.send(first, "refund");
-	await chat.streams("[refund: working]", "Refund 5 euros?");
+	await chat.send(first, "credit");
+	await chat.streams("[credit: working]", "Refund 5 euros?");
 	site.pauseAt(" 5");
 	await button(first, "Allow").click();
-	await chat.streams("[refund: done] Refunded");
+	await chat.streams("[credit: done] Refunded");
 	site.remove("SIGKILL");
 	for (const tab of chat.tabs) await eventually(async () => (await shown(tab)).slice(-2), [interrupted, "Send"]);
-	chat.lines.push("assistant: [refund: done]");
+	chat.lines.push("assistant: [credit: done]");
 
 	say("the next prompt ends the killed worker's run");
 	await chat.send(second, "And again");

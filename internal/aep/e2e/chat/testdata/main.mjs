@@ -1,15 +1,29 @@
 // Uses the example as Alice and Bob. Three sites work side by side, so that their waits overlap.
 import { chromium } from "playwright-core";
+import * as approvals from "./approvals.mjs";
 import * as controls from "./controls.mjs";
 import * as faults from "./faults.mjs";
 import * as messages from "./messages.mjs";
 import { install, say, Site, startNetwork } from "./site.mjs";
 import { options, signIn } from "./user.mjs";
 
-install(options, "app", [
-	["stand-ins.mjs", 'if (text === "refund")', 'if (text === "two refunds") return [call("refund", { euros: 5 })[0], ...call("refund", { euros: 5 })];\nif (text === "refund")'],
-]);
-install(options, "impatient", options.slow ? [] : [
+/** Adds a tool that uses `ask`. @type {import("./site.mjs").Edit[]} */
+const credit = [
+	["agent.mjs", "signal, keyOf,", "signal, ask, keyOf,"],
+	["agent.mjs", "tools: {", `tools: { credit: tool({
+		inputSchema: z.object({}),
+		async execute(_, { toolCallId }) {
+			const answer = await ask("Refund 5 euros?", { from: [user], addressed: true, toolCallId });
+			return answer.allowed ? pay(user, 5, { idempotencyKey: "credit" }) : "The refund was denied.";
+		},
+	}),`],
+	["stand-ins.mjs", 'if (text === "refund")', `if (text === "credit") return call("credit", {});
+	if (text === "two credits") return [call("credit", {})[0], ...call("credit", {})];
+	if (text === "refund")`],
+];
+install(options, "app", credit);
+install(options, "impatient", options.slow ? credit : [
+	...credit,
 	["chat.jsx", "new SluiceTransport({", "new SluiceTransport({ interruptAfter: 6000,"],
 	["server.mjs", "new Chats({", "new Chats({ interruptAfter: 6000,"],
 	["server.mjs", "chats.close()", "chats.close({ wait: 100 })"],
@@ -43,6 +57,8 @@ async function withFaultsOfTheNetwork() {
 	await faults.silentNetwork(alice, network);
 	await faults.siteOutage(alice);
 	await faults.deploy(alice);
+	await approvals.byTheUser(alice);
+	await approvals.byStaff(alice);
 	return alice;
 }
 

@@ -1,9 +1,10 @@
 // Builds the example with Next.js. The slow test then uses it as Alice, through two deploys.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { chromium } from "playwright-core";
 import { build, install, pause, proceed, serve } from "./next_app.mjs";
 import { say, Site } from "./site.mjs";
-import { button, Chat, exits, options, signIn } from "./user.mjs";
+import { answerAsStaff, button, Chat, exits, options, refunded, signIn, waiting } from "./user.mjs";
 
 /** @import { Server } from "./next_app.mjs" */
 
@@ -13,8 +14,6 @@ const site = new Site("app", options.relay); // only its address is used
 site.url = `http://127.0.0.1:${port}`;
 // For requests outside the page. Playwright's would abort at the login's 401, which Next.js logs as an error.
 const headers = { authorization: `Basic ${btoa("alice:demo")}` };
-const asking = /** @type {const} */ (["[refund: working]", "Refund 5 euros?"]);
-const refunded = "[refund: done] Refunded 5 euros.";
 
 /** @param {Chat} chat */
 async function refusals(chat) {
@@ -62,16 +61,17 @@ async function deploys(chat, first) {
 	await exits(first.child, 143);
 	await chat.isSaved();
 
-	say("an approval reaches the only server while it drains");
+	say("an approval outlasts the only server");
 	await chat.send(tab, "refund");
-	await chat.streams(...asking);
-	await second.terminate();
+	await chat.shows(...waiting);
+	second.child.kill("SIGKILL");
+	await once(second.child, "exit");
+	const third = await serve(port);
 	await button(tab, "Allow").click();
 	await chat.ends("finished", refunded);
-	await exits(second.child, 143);
-	assert.deepEqual(second.payments, ["paid 5 euros to alice"]);
-	await serve(port);
+	await answerAsStaff(chat);
 	await chat.isSaved();
+	assert.deepEqual([...second.payments, ...third.payments].map((line) => line.split(" ")[1]), ["5", "500", "500"]);
 }
 
 /** @param {Chat} chat */

@@ -10,6 +10,7 @@ copyExample(options, "app", [
 	["stand-ins.mjs", 'if (!user) throw new Error("nobody is signed in");', ""],
 	["server.mjs", "const app =", "export const app ="],
 	["server.mjs", "const server = serve(", "const server = () => serve("], // it need not listen
+	["app/relay.js", 'import { after } from "next/server";', ""],
 	["app/relay.js", 'import { notFound } from "next/navigation";', ""],
 ]);
 process.chdir("app");

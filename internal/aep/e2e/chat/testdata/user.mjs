@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { patience } from "./site.mjs";
+import { importPKCS8, SignJWT } from "jose";
+import { patience, say } from "./site.mjs";
 
 /** @import { Browser, Page } from "playwright-core" */
 /** @import { Site } from "./site.mjs" */
@@ -120,4 +121,30 @@ export class Chat {
 		const lines = (await response.text()).split("\n").filter((line) => line.startsWith("data: "));
 		return lines.map((line) => JSON.parse(line.slice("data: ".length))).filter((event) => event.aep);
 	}
+}
+
+export const waiting = ["assistant: [refund: needs approval]", "Refund 5 euros?", "Send"];
+export const refunded = "[refund: done] Refunded 5 euros.";
+
+/** Has staff allow two large refunds. A wake-up resumes the first, and a reload the second. @param {Chat} chat */
+export async function answerAsStaff(chat) {
+	const token = await new SignJWT({ iss: "sluice", aud: "sluice", fleet: "chat", sub: "support", scope: "sluice:observe sluice:control" })
+		.setProtectedHeader({ alg: "EdDSA" }).setIssuedAt().setExpirationTime("10m").sign(await importPKCS8(options.key, "EdDSA"));
+	const support = connect({ url: options.relay, token, onProblem() {} });
+	const wake = async (/** @type {unknown} */ event) => (await fetch(`${chat.user.site.url}/wake`, { method: "POST", body: JSON.stringify(event) })).status;
+	const questions = async () => (await support.sessions({ filter: { sluiceasker: chat.session } })).sessions.flatMap((row) => row.questions ?? []);
+	assert.deepEqual([await wake(null), await wake({ sluiceasker: {} }), await wake({ sluiceasker: "%:nobody" })], [400, 400, 204]);
+	for (const isWoken of [true, false]) {
+		say(`staff allow a large refund, and ${isWoken ? "a wake-up" : "a reload"} resumes the chat`);
+		await chat.send(chat.tabs[0], "large refund");
+		await chat.shows("assistant: [largeRefund: needs approval]", "Send");
+		await eventually(async () => (await questions()).length, 1);
+		const [question] = await questions();
+		assert.equal(await wake(question), 204);
+		await support.command(String(question.session), "control.attention.respond", { answer: { option: "allow" } }, { question });
+		if (isWoken) assert.equal(await wake(question), 200);
+		else await chat.tabs[0].reload();
+		await chat.ends("finished", "[largeRefund: done] Refunded 500 euros.");
+	}
+	await support.close();
 }

@@ -1,7 +1,7 @@
 import { after } from "next/server";
-import { reply } from "../../../agent.mjs";
+import { approvable, reply } from "../../../agent.mjs";
 import { load, remove, userOf } from "../../../stand-ins.mjs";
-import { chats, sessionOf, sign, sluice, url } from "../../relay.js";
+import { chats, resume, sessionOf, sign, sluice, url } from "../../relay.js";
 
 export const maxDuration = 300;
 
@@ -10,13 +10,16 @@ export async function POST(request, { params }) {
 	const user = userOf(request.headers);
 	const session = sessionOf(user, (await params).id);
 	const body = await request.json().catch(() => null);
-	const post = { session, attributes: { chatuser: user, sluiceperson: user }, body, waitUntil: after };
+	const post = { session, attributes: { chatuser: user, sluiceperson: user }, body, approvable, waitUntil: after };
 	return chats.start(post, (turn) => reply(user, turn));
 }
 
 /** @param {Request} request @param {{params: Promise<{id: string}>}} context */
 export async function GET(request, { params }) {
-	return Response.json(load(sessionOf(userOf(request.headers), (await params).id)));
+	const user = userOf(request.headers);
+	const session = sessionOf(user, (await params).id);
+	resume(user, session).catch(console.error); // the transcript must not wait for the relay
+	return Response.json(load(session));
 }
 
 /** @param {Request} request @param {{params: Promise<{id: string}>}} context */

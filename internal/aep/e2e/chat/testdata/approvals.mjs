@@ -1,0 +1,50 @@
+// The example's refunds, which wait in the transcript for the user or for staff.
+import assert from "node:assert/strict";
+import { say } from "./site.mjs";
+import { answerAsStaff, button, Chat, eventually, refunded, waiting } from "./user.mjs";
+
+/** @import { User } from "./user.mjs" */
+
+/** @param {User} alice */
+export async function byTheUser(alice) {
+	const { site } = alice;
+	const chat = new Chat(alice, "refund");
+	const first = await chat.open();
+	const second = await chat.open();
+	const earlier = site.payments.length;
+
+	say("a user denies a refund in her other tab");
+	await chat.send(first, "refund");
+	await chat.shows(...waiting);
+	await button(second, "Deny").click();
+	await chat.ends("finished", "[refund: denied] It was not approved.");
+
+	say("her approval outlasts a killed worker, a reload and a post that fails");
+	await chat.send(first, "refund");
+	await chat.shows(...waiting);
+	site.remove("SIGKILL");
+	await site.addWorker();
+	await first.reload();
+	await chat.shows(...waiting);
+	await first.route(chat.api, (route) => route.request().method() === "POST" ? route.fulfill({ status: 502, body: "Bad Gateway" }) : route.continue());
+	await button(first, "Allow").click();
+	await first.getByText("Bad Gateway").waitFor();
+	await first.unrouteAll();
+	assert.equal(site.payments.length, earlier);
+	await button(first, "Send the answer again").click();
+	await chat.ends("finished", refunded);
+	await chat.isSaved();
+	assert.match(site.payments.slice(earlier).join("\n"), /^paid 5 euros to alice with the key [\w-]{36}:1$/);
+	await chat.close();
+}
+
+/** @param {User} alice */
+export async function byStaff(alice) {
+	const { site } = alice;
+	const chat = new Chat(alice, "staff");
+	await chat.open();
+	const earlier = site.payments.length;
+	await answerAsStaff(chat);
+	await eventually(() => site.payments.slice(earlier).map((line) => line.split(" with ")[0]), Array(2).fill("paid 500 euros to alice"));
+	await chat.close();
+}
