@@ -1,5 +1,6 @@
 // Says who acted. Only sluiceby is a name that the relay has verified (R1753).
 
+import { addresseesText } from "./addressees.mjs";
 import { isCommand, text } from "./wire.mjs";
 
 /** @import {AgentEvent} from "./wire.mjs" */
@@ -20,11 +21,17 @@ function claimed(name) {
 	return name && `by somebody who claims to be “${name.length > maxClaim ? `${name.slice(0, maxClaim)}…` : name}”`;
 }
 
-/** Says who answered a question, or where. @param {AgentEvent | undefined} answered */
-export function answerer(answered) {
+/**
+ * Says who answered a question, or where. A terminal does not know who sits at it,
+ * so an answer for which either event names somebody was given in an application.
+ * @param {AgentEvent} asked @param {AgentEvent | undefined} answered
+ */
+export function answerer(asked, answered) {
 	const by = text(answered?.data?.by);
 	if (answered?.data?.via !== "oob") return by === "board" ? "on a board (unverified)" : claimed(by);
-	return by && by !== "user" ? `in the agent’s terminal, ${claimed(by)}` : "in the agent’s terminal";
+	const isNamed = addresseesText(asked) || (by && by !== "user");
+	if (!isNamed) return "in the agent’s terminal";
+	return by ? `in the application, ${claimed(by)}` : "in the application";
 }
 
 /** Says who caused any other event. @param {AgentEvent} event */

@@ -49,7 +49,7 @@ function describeAnswer(asked, ending) {
 	const answer = record(answered?.data?.answer);
 	const verb = verbs.get(text(answer.option));
 	const reach = widerAllows.get(text(answer.option));
-	const who = verified(answered ?? ending["attention.resolved"]) || answerer(answered);
+	const who = verified(answered ?? ending["attention.resolved"]) || answerer(asked, answered);
 	const said = text(answer.text) && `“${text(answer.text)}”`;
 	const what = inBrief([verb ? "" : chosen(asked, answered), said, ...filledIn(asked, answer.values)]);
 	return `${verb ?? (reach ? `Allowed ${reach}` : "Answered")}${who && ` ${who}`}${what && `: ${what}`}`;

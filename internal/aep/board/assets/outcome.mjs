@@ -76,7 +76,7 @@ function obstacle(question) {
 	const names = isAddressedToOthers(question) || (!relay.mayControl && !inConflict(question)) ? addresseesText(event) : "";
 	if (names) return `Waiting for ${names}.`;
 	if (row.owner && (isForOthers(row) || !relay.mayControl)) return `Waiting for ${row.owner}.`;
-	if (!takesCommand(event)) return "Answer in the agent’s terminal.";
+	if (!takesCommand(event)) return addresseesText(event) ? `Waiting for ${addresseesText(event)} to answer in the application.` : "Answer in the agent’s terminal.";
 	if (!relay.mayControl) return "Waiting for an answer.";
 	if (!event.data && !inConflict(question)) return "The question cannot be shown here. Answer in the agent’s terminal.";
 	if (!row.connected) return `${machine} seems to be offline, so its agent cannot take an answer.${doubt}`;

@@ -121,6 +121,8 @@ export async function whoActedIsShown() {
 		["Allowed by somebody who claims to be “alice”", { answer: allow, by: "alice", via: "control" }, undefined],
 		["Allowed on a board (unverified)", { answer: allow, by: "board", via: "control" }, undefined],
 		["Allowed in the agent’s terminal", { answer: allow, via: "oob" }, undefined],
+		["Denied in the agent’s terminal", { answer: { option: "deny" }, by: "user", via: "oob" }, undefined],
+		["Allowed in the application, by somebody who claims to be “alice”", { answer: allow, by: "alice", via: "oob" }, undefined],
 	];
 	const asked = endings.map(([words]) => session.ask(words.includes("Region") ? { kind: "form", prompt: "Where to?", fields } : permission("make")));
 	const page = await openBoard("token=secret-blue&session=s1");
