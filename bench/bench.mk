@@ -80,12 +80,12 @@ bench-return: build peers ## measure 10,000 subscribers that come back at once, 
 	$(RETURN) --rounds $(ROUNDS) $(RETURN_FLAGS)
 
 # These need no flags of their own.
-SMALL_BENCHES := $(addprefix bench-,neighbours serial board chat otlp cursors loops compress tokens admin)
+SMALL_BENCHES := $(addprefix bench-,neighbours serial board otlp cursors loops compress tokens admin)
 
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
 bench-all: ## run every benchmark but bench-guest (more than an hour)
-	$(MAKE) -j1 -k bench-table bench-latency bench-distance bench-age bench-users bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
+	$(MAKE) -j1 -k bench-table bench-latency bench-distance bench-age bench-users bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node bench-chat $(SMALL_BENCHES) \
 		bench-approvals bench-grants bench-aepws bench-ahead bench-firehose bench-sync
 
 .PHONY: bench-suite
@@ -99,8 +99,19 @@ $(SMALL_BENCHES): bench-%: build
 bench-serial: ## measure the CPU of an event in steps that only one core can do (3 minutes)
 bench-neighbours: ## measure what one noisy fleet costs the others (3 minutes)
 bench-board: ## measure viewers of the session list (3 minutes)
-bench-chat: ## measure 1,000 streamed replies, with and without joining (90 seconds)
 bench-otlp: ## measure the intake of OpenTelemetry (40 seconds)
+
+# CHAT_FLAGS='--base-tree DIR' compares the AI SDK's chat with that of another checkout.
+CHAT_FLAGS ?=
+CHAT_PACKAGES := bench/out/chat-packages
+
+.PHONY: bench-chat chat-packages
+bench-chat: build chat-packages ## measure 1,000 streamed replies, and a reply's CPU with the AI SDK and AG-UI (4 minutes; needs npm)
+	.ci/node bin/sluicebench chat $(COMMON) --rounds $(ROUNDS) --packages $(CHAT_PACKAGES) $(CHAT_FLAGS)
+
+chat-packages:
+	.ci/node npm install --prefix $(CHAT_PACKAGES) --no-save --ignore-scripts --no-audit --no-fund --loglevel=error \
+		ai@7.1.27 @ag-ui/client@1.0.7 rxjs@7.8.1 zod@4.7.4
 
 .PHONY: bench-history
 bench-history: build $(NATS)
@@ -199,7 +210,7 @@ bench-guest: build ## measure up to 500,000 real sockets in an emulated guest (a
 	bin/sluicebench guest $(COMMON) $(GUEST_FLAGS)
 
 .PHONY: bench-quick
-bench-quick: build rivals ## check that the benchmark suite runs; ignore its figures
+bench-quick: build rivals chat-packages ## check that the benchmark suite runs; ignore its figures
 	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(REVISION)'
 	bin/sluicebench table --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench latency --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
@@ -213,7 +224,7 @@ bench-quick: build rivals ## check that the benchmark suite runs; ignore its fig
 	bin/sluicebench serial --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench neighbours --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench board --quick --out '$(BENCH_OUT)/quick'
-	bin/sluicebench chat --quick --out '$(BENCH_OUT)/quick'
+	.ci/node bin/sluicebench chat --quick --packages $(CHAT_PACKAGES) --out '$(BENCH_OUT)/quick'
 	bin/sluicebench otlp --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench sync --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench firehose --quick --out '$(BENCH_OUT)/quick'

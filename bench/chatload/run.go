@@ -45,12 +45,18 @@ type Options struct {
 	Replies int
 	Tokens  int           // of each reply
 	Ramp    time.Duration // within which the replies begin
+
+	// Packages, if set, adds the JavaScript client of the current directory's
+	// checkout. It is the directory in which npm has installed both formats' libraries.
+	Packages    string
+	NodeReplies int
+	BaseTree    string // a second checkout, whose chat for the AI SDK is measured too
 }
 
 // The sizes of a full run and of a smoke test.
 var (
-	Standard = Options{Rounds: 3, Replies: 1000, Tokens: 400, Ramp: 2 * time.Second}
-	Quick    = Options{Rounds: 1, Replies: 8, Tokens: 15, Ramp: 20 * time.Millisecond}
+	Standard = Options{Rounds: 3, Replies: 1000, Tokens: 400, Ramp: 2 * time.Second, NodeReplies: 50}
+	Quick    = Options{Rounds: 1, Replies: 8, Tokens: 15, Ramp: 20 * time.Millisecond, NodeReplies: 2}
 )
 
 var loads = []struct {
@@ -71,6 +77,9 @@ func (o Options) Benchmark() runner.Benchmark {
 	for _, l := range loads {
 		play := func(ctx context.Context, t *runner.Trial) error { return o.round(ctx, t, l.name, l.join) }
 		b.Loads = append(b.Loads, runner.Load{Name: l.name, Servers: []server.Spec{relay}, Open: runner.EachRound(play)})
+	}
+	if o.Packages != "" {
+		o.addFormats(&b, relay)
 	}
 	return b
 }
