@@ -490,7 +490,7 @@ test-clients: test-own-clients $(NATS) ## run our clients, public ones and a bro
 	$(WITH_NATS) SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/board ./internal/aep/e2e/otel
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
-		.ci/node $(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/chat
+		.ci/node $(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/chat ./internal/aep/e2e/agui
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice
 

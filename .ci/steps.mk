@@ -52,6 +52,7 @@ ci-test-clients: $(NATS)
 	$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/auth/e2e/interop
 	$(WITH_NATS) $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestBoard$$/$(call alternatives,$(CI_BOARD))' ./internal/aep/e2e/board
 	.ci/node $(GO) test -count=1 -v -timeout $(TIMEOUT) -skip '^TestChatInNext$$' ./internal/aep/e2e/chat
+	.ci/node $(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/agui
 	.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice
 
 ci-test-agents:

@@ -86,7 +86,7 @@ func command(t testing.TB, modules string, argument any, files []string) *exec.C
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("node", files[0], string(text))
+	cmd := exec.Command("node", filepath.Base(files[0]), string(text))
 	cmd.Dir = dir
 	return cmd
 }
