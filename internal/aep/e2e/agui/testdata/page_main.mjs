@@ -1,0 +1,185 @@
+// Uses the example's page, with CopilotKit's own components, as Alice and Bob.
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { chromium } from "playwright-core";
+import { addWorker, hold, install, killWorker, options, patience, payments, say, site, workers } from "./page_site.mjs";
+
+/** @import { Page } from "playwright-core" */
+
+install();
+await Promise.all([addWorker(), addWorker()]);
+const browser = await chromium.connectOverCDP(options.devtools);
+
+/** The addresses outside the site that a page has asked for. None is fetched. @type {string[]} */
+const foreign = [];
+
+/** @param {string} username */
+async function signIn(username) {
+	const context = await browser.newContext({ httpCredentials: { username, password: "demo" }, viewport: { width: 800, height: 700 } });
+	context.setDefaultTimeout(patience);
+	await context.route((url) => url.origin !== site.url, (route) => {
+		foreign.push(route.request().url());
+		return route.abort();
+	});
+	return context.newPage();
+}
+
+/** Resolves once the page has begun to load its thread. @param {Page} page @param {string} [url] By default, it reloads. */
+async function open(page, url) {
+	await Promise.all([page.waitForResponse(/connect$/), url ? page.goto(url) : page.reload()]);
+}
+
+/** @param {() => Promise<unknown> | unknown} read @param {unknown} want */
+async function becomes(read, want) {
+	for (const end = Date.now() + patience; ; await sleep(100)) {
+		try {
+			return assert.deepEqual(await read(), want);
+		} catch (error) {
+			if (Date.now() > end) throw error;
+		}
+	}
+}
+
+/** Waits until the page's last messages are these. @param {Page} page @param {string[]} want */
+function shows(page, ...want) {
+	return becomes(async () => (await messagesOf(page)).slice(-want.length), want);
+}
+
+/** @param {Page} page */
+async function messagesOf(page) {
+	const texts = await page.getByTestId(/^copilot-(user|assistant)-message$/).allInnerTexts();
+	return texts.map((text) => text.trim()).filter(Boolean);
+}
+
+/** @param {Page} page */
+const isIdle = (page) => page.locator('[data-copilot-running="false"]').waitFor();
+/** @param {Page} page */
+const box = (page) => page.getByTestId("copilot-chat-textarea");
+/** @param {Page} page */
+const allow = (page) => page.getByRole("button", { name: "Allow" });
+/** @param {Page} page @param {string} name */
+const photograph = (page, name) => page.screenshot({ path: `${options.shots}/${name}.png` });
+
+/** @param {Page} page @param {string} text */
+async function send(page, text) {
+	await isIdle(page);
+	await box(page).fill(text);
+	await box(page).press("Enter");
+}
+
+/** @param {string} path @param {string} user @param {object} body */
+function post(path, user, body) {
+	const headers = { authorization: `Basic ${btoa(`${user}:demo`)}`, "content-type": "application/json" };
+	return fetch(site.url + path, { method: "POST", headers, body: JSON.stringify(body) });
+}
+
+const first = await signIn("alice");
+const second = await first.context().newPage();
+await open(first, site.url);
+const threadId = new URL(first.url()).hash.slice(1);
+
+say("a reload in mid-reply, and a second tab, join the run on another worker");
+hold(true);
+await send(first, "one two HOLD three");
+await shows(first, "one two HOLD three", "one two");
+workers.reverse();
+await Promise.all([open(first), open(second, first.url())]);
+for (const page of [first, second]) await shows(page, "one two HOLD three", "one two");
+
+say("Bob cannot read, stop or continue the thread");
+const bob = await signIn("bob");
+await open(bob, first.url());
+await isIdle(bob);
+assert.deepEqual(await messagesOf(bob), []);
+await send(bob, "mine");
+await bob.getByRole("alert").getByText("Thread not found").waitFor();
+await bob.close();
+const input = { threadId, runId: "run", messages: [{ id: "m", role: "user", content: "mine" }], tools: [], context: [], state: {}, forwardedProps: {} };
+assert.equal((await (await post(`/copilotkit/agent/default/stop/${threadId}`, "bob", {})).json()).stopped, false);
+assert.equal(await (await post("/agent/stop", "bob", { threadId })).json(), false);
+assert.doesNotMatch(await (await post("/agent/connect", "bob", { threadId })).text(), /one two/);
+assert.match(await (await post("/agent", "bob", input)).text(), /"code":"404"/);
+assert.equal((await post("/copilotkit/agent/default/run", "bob", input)).status, 404);
+assert.equal((await post("/agent", "nobody", input)).status, 401);
+assert.equal((await post("/copilotkit/agent/default/run", "nobody", input)).status, 401);
+
+say("no route reaches the agent without the runner, or takes a post of any size");
+assert.equal((await post("/copilotkit/agent/default/suggest", "bob", input)).status, 404);
+assert.equal((await post("/copilotkit/agent/default/run", "alice", { ...input, state: "x".repeat(4 << 20) })).status, 413);
+
+say("the pages reconnect by themselves, and keep what is typed");
+await box(first).fill("half a thought");
+site.isDown = true;
+site.cut();
+await first.getByText("Reconnecting…").waitFor();
+await becomes(() => site.failures >= 6, true);
+site.isDown = false;
+hold(false);
+for (const page of [first, second]) await becomes(() => messagesOf(page), ["one two HOLD three", "one two HOLD three"]);
+assert.equal(await box(first).inputValue(), "half a thought");
+
+say("a prompt that does not reach the site goes back into the input box");
+site.isDown = true;
+await send(first, "lost");
+await first.getByText("Reconnecting…").waitFor();
+site.isDown = false;
+await becomes(() => messagesOf(first), ["one two HOLD three", "one two HOLD three"]);
+assert.equal(await box(first).inputValue(), "lost");
+
+say("a tab that posts during a reply joins it, and gets its prompt back");
+hold(true);
+await send(first, "four HOLD five");
+await shows(first, "four HOLD five", "four");
+workers.reverse();
+await send(second, "too early");
+await shows(second, "four HOLD five", "four");
+assert.equal(await box(second).inputValue(), "too early");
+await photograph(second, "refused");
+
+say("Stop on another worker ends the reply in both tabs");
+await box(second).fill("");
+await second.getByTestId("copilot-send-button").click();
+await Promise.all([isIdle(first), isIdle(second)]);
+hold(false);
+await send(first, "six");
+await shows(first, "four HOLD five", "four", "six", "six");
+
+say("a user's approval outlives its worker, and counts once for two tabs");
+await send(first, "refund 5");
+await allow(first).waitFor();
+await killWorker();
+await open(second);
+await allow(second).waitFor();
+await photograph(second, "approval");
+await allow(first).click();
+await shows(first, "refund 5", "Refunded 5 euros.");
+await isIdle(first);
+await allow(second).click();
+await second.getByRole("alert").getByText("no longer open").waitFor();
+await shows(second, "refund 5", "Refunded 5 euros.");
+await second.close();
+assert.deepEqual(payments, ["paid 5 euros to alice"]);
+
+say("staff approve a large refund, and the user cannot");
+const { connect } = await import(`${options.root}/engine/client/js/client.mjs`);
+const support = connect({ url: options.relay, token: options.support });
+const questions = async () => (await support.sessions({ filter: { session: threadId } })).sessions[0].questions ?? [];
+await send(first, "refund 500");
+await becomes(async () => (await questions()).length, 1);
+assert.equal(await allow(first).count(), 0);
+await support.command(threadId, "control.attention.respond", { answer: { option: "allow" } }, { question: (await questions())[0] });
+await shows(first, "refund 500", "Refunded 500 euros.");
+
+say("a reply whose worker is killed shows as interrupted, and the thread goes on");
+await addWorker();
+hold(true);
+await send(first, "seven HOLD eight");
+await shows(first, "seven HOLD eight", "seven");
+await killWorker();
+await first.getByRole("alert").getByText("interrupted").waitFor();
+await send(first, "nine");
+await shows(first, "nine", "nine");
+
+assert.deepEqual(payments, ["paid 5 euros to alice", "paid 500 euros to alice"]);
+assert.deepEqual(foreign, []);
+say("passed");
