@@ -134,6 +134,11 @@ export async function whoActedIsShown() {
 		await timeline.getByText(words, { exact: true }).waitFor();
 		if (i === 0) await awaitText(card(page, asked[i]), words);
 	}
+	const inPage = session.ask({ ...permission("refund"), for: ["blue"], respond_via: ["oob"] });
+	await awaitText(card(page, inPage), "Waiting for blue to answer in the application.");
+	session.emit("attention.answered", { answer: allow, by: "user", via: "oob" }, { subject: inPage });
+	session.emit("attention.resolved", { resolution: "answered" }, { subject: inPage });
+	await awaitText(timeline, "Allowed in the application, by somebody who claims to be “user”");
 	session.emit("run.cancelled", { by: "control", reason: "wrong branch" }, { sluiceby: "dave" });
 	await awaitText(timeline, /Run cancelled by dave\s*wrong branch/);
 	session.emit("progress.status", { phase: "paused" }, { sluiceby: "dave" });
