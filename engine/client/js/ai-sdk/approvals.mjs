@@ -19,8 +19,11 @@ const endings = new Map([
 	["taken", "Another program has taken the answer."],
 ]);
 
-/** Names one action. A provider may use a call's ID again, but a reply's ID is a run's, and a part keeps its place. @param {Json} message @param {number} index */
-export const keyAt = (message, index) => `${message.id}:${index}`;
+/**
+ * Names one request for approval. A provider may use its IDs again, and a stream may put a later call in the place of an earlier one.
+ * @param {Json} message @param {number} index of a part that has an approval
+ */
+export const keyAt = (message, index) => `${message.id}:${index}:${message.parts[index].approval.id}`;
 
 /** @param {Json[]} transcript @returns {Waiting[]} */
 export function waitingIn(transcript) {

@@ -1,7 +1,7 @@
 // The AI SDK as a format of the core in ../chat: a chat is a list of messages, and a run writes the last of them.
 import { demand } from "../chat/wire.mjs";
 import { keyAt, waitingIn } from "./approvals.mjs";
-import { Draft, isCall, toolNameOf } from "./draft.mjs";
+import { awaitsApproval, Draft, isCall, toolNameOf } from "./draft.mjs";
 import { accept, parsePost } from "./post.mjs";
 import { chunksOf } from "./replay.mjs";
 
@@ -16,6 +16,22 @@ const orderlyFinishes = [undefined, "stop", "tool-calls"];
 
 /** @param {Json} part */
 const isApproved = ({ state, approval }) => state === "approval-responded" && approval.approved;
+
+/** Returns the index of a reply, or -1 if it is gone, or a later prompt follows it. @param {Json[]} messages @param {Json} reply */
+function indexOf(messages, reply) {
+	const index = messages.findLastIndex(({ id, role }) => id === reply.id || role === "user");
+	return messages[index]?.id === reply.id && messages[index].role === "assistant" ? index : -1;
+}
+
+/** Reports whether a call that waits in a run's copy of a reply has been answered since. @param {Json} copy @param {Json} stored */
+function isOutdated(copy, stored) {
+	return copy.parts.some((/** @type {Json} */ part, /** @type {number} */ index) => {
+		const saved = stored.parts[index];
+		if (!awaitsApproval(part) || !saved?.approval || awaitsApproval(saved)) return false;
+		const isAsking = saved.state === "approval-requested"; // its tool runs, and ask has replaced the approval (R4621)
+		return isAsking || saved.approval.id === part.approval.id;
+	});
+}
 
 /** @param {((url: URL) => boolean) | undefined} allowURL @returns {Format<Posted, MessageReply>} */
 export function formatOf(allowURL) {
@@ -38,7 +54,7 @@ export class MessageReply {
 
 	/** @param {Accepted} accepted */
 	constructor(accepted) {
-		const { messages, reply, prompt, title, abandoned } = accepted;
+		const { messages, reply, prompt, title, abandoned, unanswered } = accepted;
 		this.#accepted = accepted;
 		this.#draft = new Draft(reply);
 		this.messages = messages;
@@ -49,6 +65,13 @@ export class MessageReply {
 		this.abandoned = abandoned;
 		this.prompt = prompt;
 		this.title = title;
+		if (unanswered && !this.isWaiting) {
+			/** No call is open in what was saved, so only a prompt can have changed it. @param {Json[]} stored */
+			this.undo = (stored) => {
+				const index = indexOf(stored, unanswered);
+				return index < 0 ? stored : stored.with(index, unanswered);
+			};
+		}
 	}
 
 	/** @param {string} toolCallId */
@@ -95,11 +118,10 @@ export class MessageReply {
 		return stage === "whole" ? new Draft(this.#draft.message).message : this.#draft.cutOff({ keepWaiting: stage === "open" });
 	}
 
-	/** Replaces the reply, unless it is gone, or a later prompt follows it. @param {Json[]} messages @param {Json} message */
+	/** Replaces the reply, unless a later turn has begun. @param {Json[]} messages @param {Json} message */
 	place(messages, message) {
 		if (this.isWaiting) return messages; // another worker may have saved the next answer already
-		const index = messages.findLastIndex(({ id, role }) => id === message.id || role === "user");
-		const isOwn = messages[index]?.id === message.id && messages[index].role === "assistant";
-		return isOwn ? messages.with(index, message) : undefined;
+		const index = indexOf(messages, message);
+		return index < 0 || isOutdated(message, messages[index]) ? undefined : messages.with(index, message);
 	}
 }

@@ -19,6 +19,7 @@
 /**
  * @typedef {object} Reply What one run writes.
  * @property {unknown} saved What the database gets for the post. It marks the turn as this run's.
+ * @property {(stored: any) => unknown} [undo] Returns what to save if the run cannot start, so that the post can be made again.
  * @property {string | undefined} prompt
  * @property {string | undefined} title
  * @property {(outlet: Outlet) => Promise<void>} begin Publishes what comes before the first chunk.

@@ -124,7 +124,10 @@ export class Worker {
 			slot.run = new Run(this.#shared, session, id, reply);
 			if (this.#isInterrupting) slot.run.abort("interrupted");
 			void this.#listen(cursor);
-			await this.#announce(session, row, id, reply).catch((error) => this.#unavailable(error));
+			await this.#announce(session, row, id, reply).catch(async (error) => {
+				await this.#undo(name, reply).catch(this.report);
+				this.#unavailable(error);
+			});
 			return { run: slot.run, reply };
 		} catch (error) {
 			session.release();
@@ -161,6 +164,11 @@ export class Worker {
 		}
 		if (!accepted) throw refusal ?? new SluiceError("usage", "update has returned before it called change");
 		return accepted;
+	}
+
+	/** @param {string} name @param {Reply} reply whose run has not started */
+	async #undo(name, { undo }) {
+		if (undo) await this.#shared.update(name, undo);
 	}
 
 	/** @param {Session} session @param {ListedSession | undefined} row @param {string} run @param {Reply} reply */

@@ -34,7 +34,7 @@ export async function byTheUser(alice) {
 	await button(first, "Send the answer again").click();
 	await chat.ends("finished", refunded);
 	await chat.isSaved();
-	assert.match(site.payments.slice(earlier).join("\n"), /^paid 5 euros to alice with the key [\w-]{36}:1$/);
+	assert.match(site.payments.slice(earlier).join("\n"), /^paid 5 euros to alice with the key [\w-]{36}:1:[\w-]+$/);
 	await chat.close();
 }
 

@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { connect } from "@sluice-relay/client";
 import { convertToModelMessages, lastAssistantMessageIsCompleteWithApprovalResponses, tool } from "ai";
 import { z } from "zod";
-import { App, callsOf, gate, line, plain, say, streamSteps, textOf, until, user } from "./package_rig.mjs";
+import { App, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, until, user } from "./package_rig.mjs";
 
 /** @import { Chats } from "@sluice-relay/client/ai-sdk/server" */
 
@@ -290,6 +290,62 @@ export const together = {
 		assert.deepEqual([await shop.resume(shop.worker({ url: way.url, timeout: 300 })), shop.states], [503, ["approval-requested"]]);
 		await shop.chats.close();
 		assert.deepEqual([await shop.resume(), await shop.resume(shop.worker()), shop.paid], [503, 200, [500]]);
+	},
+
+	async "an answer keeps if the relay is lost just after it was saved"() {
+		for (const toolName of ["small", "large"]) {
+			const shop = await waitingFor([refund(toolName, 5)]);
+			if (toolName === "large") await shop.answer("allow");
+			const before = plain(shop.saved);
+			const way = await line();
+			const cutOff = shop.worker({
+				url: way.url, timeout: 3000,
+				update(/** @type {string} */ _, /** @type {(messages: any[]) => any[]} */ change) {
+					shop.saved = plain(change(plain(shop.saved)));
+					way.set("cut");
+				},
+			});
+			const body = verdict(shop.calls[0].approval.id, true);
+			const status = toolName === "large" ? await shop.resume(cutOff) : (await shop.post(body, cutOff)).status;
+			assert.deepEqual([status, shop.saved, shop.paid], [503, before, []]);
+			assert.deepEqual([toolName === "large" ? await shop.resume() : await shop.finish(body), shop.paid], [200, [5]]);
+		}
+	},
+
+	async "a last save that is tried again does not bring back an answered call"() {
+		const shop = new Shop([refund("small", 5)], say("Done."));
+		const way = await line();
+		const released = gate();
+		let saves = 0;
+		const stale = shop.worker({
+			url: way.url,
+			async update(/** @type {string} */ _, /** @type {(messages: any[]) => any[]} */ change) {
+				saves++;
+				shop.saved = plain(change(plain(shop.saved)));
+				if (shop.states[0] !== "approval-requested" || shop.paid.length > 0) return;
+				way.set("cut");
+				await released.opened;
+				throw new Error("the commit's confirmation was lost");
+			},
+		});
+		await shop.post("refund", stale);
+		await until(() => shop.states[0] === "approval-requested");
+		const body = verdict(shop.calls[0].approval.id, true);
+		await until(async () => await shop.finish(body) === 200);
+		const before = saves;
+		released.open();
+		await until(() => saves > before);
+		assert.deepEqual([await shop.finish(body), shop.states, shop.paid], [409, ["output-available"], [5]]);
+	},
+
+	async "an Allow does not approve a later call in the place of its own"() {
+		for (const first of [[], [{ type: "reset-step" }]]) {
+			const shop = await waitingFor([refund("large", 500)]);
+			const call = { type: "tool-input-available", toolCallId: "call_0", toolName: "large", input: { euros: 500 } };
+			shop.generate = () => chunks(...first, call, { type: "tool-approval-request", toolCallId: "call_0", approvalId: "second" });
+			await shop.answer("allow");
+			assert.deepEqual([await shop.resume(), await shop.resume(), shop.states], [200, 204, ["approval-requested"]]);
+		}
 	},
 
 	async "equal calls with one ID each need their own answer, and have their own key"() {
