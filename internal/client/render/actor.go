@@ -67,7 +67,7 @@ func (s *summary) answered() {
 	case by == "" || by == "user":
 		s.add("(in the terminal)")
 	default:
-		s.add("(in the terminal, reportedly by " + nameWord(by) + ")")
+		s.add("(in the application, reportedly by " + nameWord(by) + ")")
 	}
 	s.tag("for", s.Subject)
 }

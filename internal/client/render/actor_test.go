@@ -18,7 +18,7 @@ func TestSummaryStartsWithWhoActed(t *testing.T) {
 	f(answered, `"data":{"by":"user","via":"control","answer":{"option":"allow"}}`, "by(unverified)=user allow via=control")
 	f(answered, `"data":{"by":"x by=bob\n","answer":{"option":"allow"}}`, `by(unverified)="x by=bob\n" allow`)
 	f(answered, `"data":{"by":"user","via":"oob","answer":{"option":"allow"}}`, "allow (in the terminal)")
-	f(answered, `"data":{"by":"ann","via":"oob","answer":{"option":"allow"}}`, "allow (in the terminal, reportedly by ann)")
+	f(answered, `"data":{"by":"ann","via":"oob","answer":{"option":"allow"}}`, "allow (in the application, reportedly by ann)")
 	f("run.cancelled", bob+`"data":{"by":"control","reason":"wrong branch"}`, "by=bob wrong branch")
 	f("run.cancelled", bob+`"data":{"by":"control"}`, "by=bob")
 	f("run.cancelled", `"data":{"by":"user"}`, "by user")

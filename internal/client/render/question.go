@@ -13,7 +13,6 @@ import (
 const QuestionType = "attention.requested"
 
 const (
-	inTerminal = "answer in the terminal"
 	incomplete = "INCOMPLETE: the command may do more than is shown; check it in the agent's window"
 	noPrompt   = "(the text is not shown at this capture level)"
 
@@ -29,6 +28,15 @@ const (
 func (e Event) InTerminal() bool {
 	via := e.Data.List("respond_via")
 	return slices.Contains(via, any("oob")) && !slices.Contains(via, any("control"))
+}
+
+// whereToAnswer names that window. A terminal does not know who sits at it, so
+// a question that names people is asked in an application.
+func (e Event) whereToAnswer() string {
+	if len(e.Data.List("for")) > 0 {
+		return "answer in the application"
+	}
+	return "answer in the terminal"
 }
 
 // Options returns the IDs of a question's options.
@@ -64,7 +72,7 @@ func (e Event) Question() (rows []Row, brief bool) {
 		rows = append(rows, Needed(Dim, "expires="+at))
 	}
 	if e.InTerminal() {
-		rows = append(rows, Needed(Yellow, inTerminal))
+		rows = append(rows, Needed(Yellow, e.whereToAnswer()))
 	}
 	return rows, brief
 }
@@ -186,7 +194,7 @@ func (s *summary) question() {
 	}
 	s.tag("expires", s.Data.Text("expires_at"))
 	if s.InTerminal() {
-		s.add("(" + inTerminal + ")")
+		s.add("(" + s.whereToAnswer() + ")")
 	}
 	s.tag("id", s.ID) // a response must quote this ID
 }

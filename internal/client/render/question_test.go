@@ -31,6 +31,7 @@ func TestQuestionLines(t *testing.T) {
 	const options = `"options":[{"id":"allow","label":"Allow"},{"id":"deny"}]`
 	f(aep.Prompt{Before: "Deploy?"}, options+`,"respond_via":["oob","control"]`, 0, "permission: Deploy? [allow|deny] id=q\n")
 	f(aep.Prompt{Before: "Deploy?"}, `"respond_via":["oob"]`, 0, "permission: Deploy? (answer in the terminal) id=q\n")
+	f(aep.Prompt{Before: "Deploy?"}, `"respond_via":["oob"],"for":["ann"]`, 0, "permission: Deploy? (answer in the application) id=q\n")
 	f(aep.Prompt{Before: "Deploy to production?"}, options, 40, "\n  ? permission: Deploy to production?\n    [allow|deny]\n    id=q\n")
 	f(aep.Prompt{Before: "ls # look\n| rm"}, "", 0, "\n  ? permission: ls # look\n    > | rm\n    id=q\n")
 	f(aep.Prompt{Before: "Bash — ", Command: "ls # \x1b[8m\nrm -rf data\u202e", After: " (safe\n| ls)", Incomplete: true}, `"respond_via":["oob"]`, 0, `
