@@ -1,7 +1,7 @@
 // AG-UI as a format of the core in ../chat. Nothing that is posted is trusted, but only what the core reads is checked here.
 import { check, Refusal } from "../chat/format.mjs";
 import { AgentReply } from "./reply.mjs";
-import { maxMessages, noThreadText, settled, tooLargeText } from "./thread.mjs";
+import { maxLength, maxMessages, noThreadText, settled, tooLargeText } from "./thread.mjs";
 
 /** @import { Agent, Answerer, ResumeEntry } from "../ag-ui.mjs" */
 /** @import { Format } from "../chat/format.mjs" */
@@ -9,7 +9,6 @@ import { maxMessages, noThreadText, settled, tooLargeText } from "./thread.mjs";
 /** @typedef {{threadId: string, runId: string, messages: Json[], state?: unknown, resume?: ResumeEntry[], forwardedProps?: Json}} Input */
 /** @typedef {{owner: string, input: Input, agent: Agent, answer?: Answerer, onAccept: (reply: AgentReply) => void}} Post */
 
-const maxPostLength = 32 << 20;
 const maxAnswers = 1000;
 
 /** @param {unknown} value */
@@ -25,10 +24,18 @@ function isMessage(message) {
 /** @param {any} entry */
 const isAnswer = (entry) => isString(entry?.interruptId) && ["resolved", "cancelled"].includes(entry.status);
 
+/** With LangGraph's command, a user could overrule staff, or change the call that she approves. Its Python adapter lowers the names. @param {Json | undefined} props */
+function dropCommand(props) {
+	if (typeof props !== "object" || props === null) return;
+	for (const name of Object.keys(props)) {
+		if (name.toLowerCase() === "command") delete props[name];
+	}
+}
+
 /** @param {Post} post @returns {Post} */
 function parse(post) {
 	const json = JSON.stringify(post.input);
-	if (json.length > maxPostLength) throw new Refusal(413, tooLargeText);
+	if (json.length > maxLength) throw new Refusal(413, tooLargeText);
 	/** @type {Input} */
 	const input = JSON.parse(json);
 	const { runId, messages } = input;
@@ -38,8 +45,7 @@ function parse(post) {
 	if (messages.length > maxMessages) throw new Refusal(413, tooLargeText);
 	check(Array.isArray(resume) && resume.length <= maxAnswers && resume.every(isAnswer), "Each answer needs an interrupt's ID and a status.");
 	check(new Set(resume.map(({ interruptId }) => interruptId)).size === resume.length, "An interrupt takes only one answer.");
-	// Adapters also take an answer from here, with which a user could overrule staff.
-	if (post.answer) delete input.forwardedProps?.command;
+	if (post.answer || resume.length > 0) dropCommand(input.forwardedProps);
 	return { ...post, input };
 }
 

@@ -102,7 +102,8 @@ export class AgentReply {
 
 	/** Calls the agent, and again after each answer from the server. @param {Turn} turn @param {Send} send */
 	async #write(turn, send) {
-		const { input } = this.#post;
+		// Mastra saves a waiting call under its run's ID, so with a posted one, another thread could overwrite that call.
+		const input = { ...this.#post.input, runId: this.saved.run.id };
 		const cancelled = this.#waiting.abandoned.map((interruptId) => ({ interruptId, status: "cancelled" }));
 		let end = await this.#call(cancelled.length > 0 ? { ...input, resume: cancelled } : input, turn, send);
 		for (let resume; (resume = await this.#answer(end.outcome?.interrupts, turn));) {

@@ -16,6 +16,8 @@ import { cutOff, openCallsOf } from "./unfinished.mjs";
 /** @typedef {Content & {owner: string, run?: OpenRun}} Thread While a run is open, the messages and state are those at its start, because readers replay it on top of them. */
 
 export const maxMessages = 10_000;
+/** For the JSON of a post, and of a thread's messages. */
+export const maxLength = 32 << 20;
 export const answeredText = "That question is no longer open.";
 export const noThreadText = "There is no such thread.";
 export const threadIDText = "The thread needs an ID of 1 to 128 letters, digits, or any of _ . : -";
@@ -56,7 +58,7 @@ export function withPost(saved, posted) {
 	const last = posted.at(-1);
 	const at = last?.role === "user" ? saved.findIndex(({ id }) => id === last.id) : -1;
 	const messages = merge(at < 0 ? saved : saved.slice(0, at + 1), [], posted);
-	if (messages.length > maxMessages) throw new Refusal(413, tooLargeText);
+	if (messages.length > maxMessages || JSON.stringify(messages).length > maxLength) throw new Refusal(413, tooLargeText);
 	return messages;
 }
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
 import { logOf, proceed, scripted } from "./cases_agent.mjs";
-import { drive, inThreads, plain, relay, textOf, until, whole, Worker } from "./cases_rig.mjs";
+import { drive, inThreads, plain, questionOf, relay, textOf, until, whole, Worker } from "./cases_rig.mjs";
 import { casesOf } from "./cases_stack.mjs";
 
 // The rig turns their telemetry off, so it must be loaded first.
@@ -44,6 +44,19 @@ export const together = Object.assign({}, ...stacks.map((stack) => stack.togethe
 		late.setMessages([...page.messages.slice(0, 2), { ...page.messages[2], id: "another" }]);
 		await late.go();
 		assert.equal(logOf(id).inputs.length, 2);
+	},
+
+	async "with Mastra, two threads with one posted runId keep their own calls"(id) {
+		const [small, large] = [id, `${id}-large`].map((threadId) => plain(one, threadId, { name: "mastra" }));
+		small.addMessage({ id: "u", role: "user", content: "refund 5" });
+		await small.go({ runId: id });
+		large.addMessage({ id: "u", role: "user", content: "refund 500" });
+		const done = large.go({ runId: id });
+		await questionOf(large.threadId);
+		await small.approve();
+		await large.stop();
+		await done;
+		assert.deepEqual([logOf(id).refunds, logOf(large.threadId).refunds], [1, 0]);
 	},
 
 	async "for comparison, CopilotKit's own runner neither joins nor stops on another worker, and repeats an approval"(id) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { HttpAgent } from "@ag-ui/client";
 import { connect } from "@sluice-relay/client";
 import { logOf, proceed, scripted } from "./cases_agent.mjs";
-import { eventsOf, impatient, inThreads, linesOf, plain, questionOf, relay, savedOf, staff, textOf, until, whole, withoutRelay, Worker } from "./cases_rig.mjs";
+import { approval, eventsOf, impatient, inThreads, linesOf, plain, questionOf, relay, savedOf, staff, textOf, until, whole, withoutRelay, Worker } from "./cases_rig.mjs";
 import { casesOf } from "./cases_stack.mjs";
 
 const [one, two, watchful] = await Promise.all([Worker.start(), Worker.start(), Worker.start(impatient)]);
@@ -92,11 +92,14 @@ export const together = { ...stack.together, ...stack.ofFront, ...inThreads({
 
 	async "a new thread cannot take over another agent's session"(id) {
 		const other = connect({ url: relay, token: "token-of-the-server", agent: "other" });
-		await other.session(id).emit("session.started");
+		const types = ["session.started", "session.ended"];
+		for (const type of types) other.session(`${id}-${type}`).emit(type);
 		await other.close();
-		const page = plain(one, id);
-		await page.send("mine");
-		assert.deepEqual([page.events.at(-1).code, savedOf(id)], ["404", ""]);
+		for (const type of types) {
+			const page = plain(one, `${id}-${type}`);
+			await page.send("mine");
+			assert.deepEqual([page.events.at(-1).code, savedOf(page.threadId)], ["404", ""]);
+		}
 	},
 
 	async "a late Stop spares the next run"(id) {
@@ -116,6 +119,36 @@ export const together = { ...stack.together, ...stack.ofFront, ...inThreads({
 		page.messages[1].toolCalls[0].function.arguments = '{"euros":5000}';
 		await page.approve();
 		assert.deepEqual([logOf(id).inputs[1].messages.at(-1).toolCalls[0].function.arguments, logOf(id).refunds], ['{"euros":5}', 1]);
+	},
+
+	async "the agent gets its own run's ID, and no command in any spelling"(id) {
+		const page = plain(one, id);
+		const forwardedProps = { command: { resume: true }, Command: { resume: true }, theme: "dark" };
+		await page.send("refund 5");
+		await page.go({ ...approval(page.pendingInterrupts[0]), runId: "posted", forwardedProps });
+		const [, input] = logOf(id).inputs;
+		assert.deepEqual(input.forwardedProps, { theme: "dark" });
+		assert.deepEqual([input.runId, page.events.at(-1).runId], [(await eventsOf(id, 2)).at(-1).run, "posted"]);
+	},
+
+	async "without staff, only an answer loses its command"(id) {
+		const page = plain(await Worker.start({ hasStaff: false }), id);
+		const forwardedProps = { command: { update: { euros: 5000 } } };
+		page.addMessage({ id: "u", role: "user", content: "refund 5" });
+		await page.go({ forwardedProps });
+		await page.go({ ...approval(page.pendingInterrupts[0]), forwardedProps });
+		assert.deepEqual(logOf(id).inputs.map((input) => input.forwardedProps), [forwardedProps, {}]);
+	},
+
+	async "small posts cannot grow a thread without end"(id) {
+		const page = plain(one, id);
+		const ends = [];
+		for (let count = 0; count < 9; count++) {
+			page.setMessages([{ id: `large-${count}`, role: "user", content: "x".repeat(4_000_000) }]);
+			await page.send("hi");
+			ends.push(page.events.at(-1).code);
+		}
+		assert.deepEqual(ends, [...Array(8), "413"]);
 	},
 
 	async "an approval is not used up while the agent is down"(id) {

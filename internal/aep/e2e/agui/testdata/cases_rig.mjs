@@ -43,7 +43,7 @@ export async function until(condition) {
 export class Worker {
 	url = "";
 
-	/** @param {object} [settings] for Threads, and `agents` and `hasCopilotKit` */
+	/** @param {object} [settings] for Threads, and `agents`, `hasCopilotKit` and `hasStaff` */
 	static async start(settings) {
 		const worker = new Worker({ url: relay, agents: { default: scripted }, publishPrompts: true, interruptAfter: 60_000, ...settings });
 		let errors = "";

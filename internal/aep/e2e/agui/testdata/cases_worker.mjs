@@ -5,7 +5,7 @@ import { HttpAgent } from "@ag-ui/client";
 import { getRequestListener } from "@hono/node-server";
 import { Threads } from "@sluice-relay/client/ag-ui";
 
-const { agents, hasCopilotKit, ...options } = JSON.parse(process.argv[2]);
+const { agents, hasCopilotKit, hasStaff = true, ...options } = JSON.parse(process.argv[2]);
 const example = `${import.meta.dirname}/example`;
 const { respond } = await import(`${example}/route.mjs`);
 
@@ -42,7 +42,7 @@ const userOf = (request) => request.headers.get("user");
 const routes = {
 	plain: getRequestListener((request) => {
 		const name = new URL(request.url).pathname.split("/")[2];
-		return respond(threads, request, { owner: userOf(request), agent: new HttpAgent({ url: agents[name] }), answer });
+		return respond(threads, request, { owner: userOf(request), agent: new HttpAgent({ url: agents[name] }), answer: hasStaff ? answer : undefined });
 	}, { overrideGlobalObjects: false }),
 };
 
