@@ -31,7 +31,7 @@ require (
 	github.com/schollz/progressbar/v3 v3.19.1
 	github.com/tailscale/hujson v0.0.0-20260727124030-b80ff77dac4f
 	github.com/urfave/cli/v3 v3.17.1
-	github.com/valyala/fasthttp v1.81.0
+	github.com/valyala/fasthttp v1.81.0 // 1.82 to 1.86 need an untagged go-brrr, which not every module proxy serves
 	go.opentelemetry.io/proto/otlp v1.12.0
 	golang.org/x/crypto v0.62.0
 	golang.org/x/net v0.65.0
