@@ -13,7 +13,8 @@ const (
   { name = "worker", token = "worker", may = ["publish", "observe"] },
   { name = "ada", token = "ada", may = ["observe", "control"] },
 ]`
-	approvalsShop = `import { existsSync, writeFileSync } from "node:fs";
+	approvalsServe = "chmod 600 access.toml; unset AEP_TOKEN; SLUICE_HISTORY=64MiB exec sluice serve --surfaces aep --access access.toml"
+	approvalsShop  = `import { existsSync, writeFileSync } from "node:fs";
 export const findUnpaid = (key) => key.startsWith("order-") && !existsSync(key) && { euros: 120 };
 export const markPaid = (key) => writeFileSync(key, "");
 export const pay = (order, { idempotencyKey }) => console.log("paying", order.euros, "under", idempotencyKey);`
@@ -36,8 +37,7 @@ func TestManualApprovals(t *testing.T) {
 	r.Save("access.toml", approvalsAccess)
 	r.Save("shop.mjs", approvalsShop)
 	r.Save("refund.mjs", example("A kept question", "js").Text)
-	const serve = "chmod 600 access.toml; unset AEP_TOKEN; SLUICE_HISTORY=64MiB exec sluice serve --surfaces aep --access access.toml"
-	r.Serve(serve)
+	r.Serve(approvalsServe)
 	refund := func(key, want string) {
 		t.Helper()
 		r.Run(manual.Example{Language: "js", Text: `import { refund, sluice } from "./refund.mjs";
@@ -65,7 +65,7 @@ func TestManualApprovals(t *testing.T) {
 
 	// Neither the worker nor the relay that were asked see the answer.
 	refund("order-7", "pending")
-	r.Serve(serve)
+	r.Serve(approvalsServe)
 	answer("order-7", "allow")
 	r.Run(example("Missed wake-ups", "sh"))
 	r.Await("paying 120 under order-7\norder-7 paid", r.Last)
@@ -91,4 +91,23 @@ func TestManualApprovals(t *testing.T) {
 	answer("order-9", "deny")
 	r.RunScript(strings.TrimSpace(example("Wake a worker", "sh").Text) + " --since all --no-follow")
 	r.Await("webhook order-9 denied", webhook)
+}
+
+func TestTheReadmesApprovalOutlivesItsWorker(t *testing.T) {
+	t.Parallel()
+	worker := manual.ExampleUnder(t, "../README.md", "An approval that outlives its worker", "js")
+	worker.Argument = "" // it prints nothing while it waits
+	r := manual.NewRunner(t, "AEP_TOKEN=worker")
+	r.Save("access.toml", approvalsAccess)
+	r.Serve(approvalsServe)
+
+	kill := r.Start(worker)
+	r.StartScript("sluice tail --since all", "attention.requested")
+	kill()
+	r.RunScript("AEP_TOKEN=ada sluice control respond --yes --option allow --session refunds")
+	r.Run(worker)
+	r.Await("allowed by ada", r.Last)
+
+	r.Start(worker)
+	r.Await("reason: 'taken'", r.Last)
 }

@@ -29,6 +29,25 @@ func TestTheReadmesTableHasTheBaselinesFigures(t *testing.T) {
 	}
 }
 
+func TestTheReadmesFanOutHasTheBaselinesEvents(t *testing.T) {
+	readme := tableUnder(t, "README.md", "How fast it is")
+	f := func(row []string, heading string) {
+		t.Helper()
+		var events []string
+		for _, cell := range row[1:] {
+			_, bracketed, _ := strings.Cut(cell, "(")
+			events = append(events, bracketed)
+		}
+		baseline := tableUnder(t, "bench/baseline/table.md", heading)
+		i := slices.IndexFunc(baseline, func(row []string) bool { return row[0] == "events/s" })
+		if i < 0 || !slices.EqualFunc(events, baseline[i][1:], rounds) {
+			t.Errorf("the README has %q, which are not the events/s under %q", row, heading)
+		}
+	}
+	f(readme[2], "Fan-out, with a p99 under 1 s")
+	f(readme[3], "Fan-out, with a p99 under 100 ms")
+}
+
 func TestAFigureMayOnlyLoseDecimals(t *testing.T) {
 	f := func(quoted, figure string, want bool) {
 		t.Helper()
