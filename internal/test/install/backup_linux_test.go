@@ -13,24 +13,19 @@ import (
 
 // A certificate's file is named after its host, which may contain ".db".
 func TestBackupLeavesOutOnlyDatabases(t *testing.T) {
-	f := func(page, heading string) {
-		t.Helper()
-		_, tar, _ := strings.Cut(manual.ExampleUnder(t, page, heading, "sh").Text, "sudo tar")
-		const kept = "etc/sluice/relay.db.example.pem\nvar/lib/sluice/acme/ca/relay.dbcorp.example"
-		got := sh(t, t.TempDir(), `mkdir -p backup before-upgrade etc/sluice var/lib/sluice/acme/ca
+	_, tar, _ := strings.Cut(manual.ExampleUnder(t, teamPage, "Back up", "sh").Text, "sudo tar")
+	const kept = "etc/sluice/relay.db.example.pem\nvar/lib/sluice/acme/ca/relay.dbcorp.example"
+	got := sh(t, t.TempDir(), `mkdir -p backup etc/sluice var/lib/sluice/acme/ca
 touch $kept var/lib/sluice/history.db var/lib/sluice/history.db-wal
 tar `+strings.Replace(strings.TrimSpace(tar), "-C / ", "-C . ", 1)+`
-tar -tzf */files.tar.gz | grep -v '/$'`, "kept="+kept)
-		if got != kept {
-			t.Errorf("%s: the archive has\n%s\nwant\n%s", page, got, kept)
-		}
+tar -tzf backup/files.tar.gz | grep -v '/$'`, "kept="+kept)
+	if got != kept {
+		t.Errorf("the archive has\n%s\nwant\n%s", got, kept)
 	}
-	f(teamPage, "Back up")
-	f(upgradePage, "Back up first")
 }
 
-// The reader still has the old program at this step. Unlike TestTeamFromThePackage,
-// this needs neither root nor a package.
+// Before an upgrade, the reader still has the old program. Unlike
+// TestTeamFromThePackage, this needs neither root nor a package.
 func TestFirstReleaseRunsTheBackupBeforeAnUpgrade(t *testing.T) {
 	program, root := released.Program(t, released.V100), t.TempDir()
 	data := filepath.Join(root, "var/lib/sluice")
@@ -39,10 +34,10 @@ func TestFirstReleaseRunsTheBackupBeforeAnUpgrade(t *testing.T) {
 	fixture.NoError(t, err)
 	defer relay.Kill()
 
-	steps := manual.ExampleUnder(t, upgradePage, "Back up first", "sh").Text
+	steps := manual.ExampleUnder(t, teamPage, "Back up", "sh").Text
 	steps = strings.NewReplacer("sudo ", "", " /var/", " var/", "-C / ", "-C . ").Replace(steps)
 	got := sh(t, root, `sluice() { "$program" "$@"; }
 sluice emit --url "$url" <<<"$event"
-`+steps+`sluice history export --data before-upgrade/history.db`, "program="+program, "url=http://"+relay.Addr, "event="+event)
+`+steps+`sluice history export --data backup/history.db`, "program="+program, "url=http://"+relay.Addr, "event="+event)
 	contains(t, got, event)
 }

@@ -113,7 +113,7 @@ func TestTeamFromThePackage(t *testing.T) {
 		const files = "sudo cat /etc/sluice/{sluice.env,team.env,tokens,access.toml}"
 		before := s.run(operator, files)
 
-		s.follow(operator, upgradePage, "Back up first")
+		s.follow(operator, teamPage, "Back up")
 		s.ownsItsData()
 		s.download(dist)
 		contains(t, s.follow(operator, upgradePage, "Upgrade the relay"), "1 upgraded")
@@ -142,7 +142,7 @@ func TestTeamFromThePackage(t *testing.T) {
 			s.follow(operator, teamPage, "Set up the server")
 			s.publish("before")
 			s.run(operator, editSettings)
-			s.follow(operator, upgradePage, "Back up first")
+			s.follow(operator, teamPage, "Back up")
 			s.download(dist)
 			contains(t, s.follow(operator, upgradePage, "Upgrade the relay"), "1 upgraded")
 			s.serves("before")
@@ -164,7 +164,7 @@ func TestTeamFromThePackage(t *testing.T) {
 		s.follow(operator, teamPage, "Set up the server")
 		s.publish("before")
 		s.run(operator, editSettings)
-		s.follow(operator, upgradePage, "Back up first")
+		s.follow(operator, teamPage, "Back up")
 		s.goBack(previousDist, dist)
 		s.run(operator, "sudo grep =48h /etc/sluice/sluice.env")
 	})
