@@ -232,7 +232,7 @@ FAULT_SUITES := %faults internal/test/autobahn
 MORE_SUITES := %/e2e/approval %/e2e/crowd %/e2e/erasing %/e2e/model %/e2e/openapi internal/test/deploy internal/testrig/released
 
 # "make check" and "make test-own-clients" run these.
-RUN_ELSEWHERE := internal/test/arch internal/test/clients
+RUN_ELSEWHERE := internal/test/arch internal/test/mutations internal/test/clients
 
 NOT_IN_TEST = $(NEED_TOOLS) $(BENCH_SUITE) $(FAULT_SUITES) $(MORE_SUITES) $(RUN_ELSEWHERE)
 
@@ -274,12 +274,16 @@ test-faults: ## run only the fault and WebSocket suites
 test-suites: ## run the fault, WebSocket and benchmark suites
 	@$(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(SUITES)),$(PACKAGES))
 
+# The contract's long waits on the real clock, without the full sizes of its other tests.
+TEST_LONG_WAITS = SLUICE_SLOW=1 $(GO) test -run '^Test(HelloTimeout|RelayPing|SlowHeadIsCut)$$' ./internal/aep/e2e/contract
+
 # The tag is in GOFLAGS so that it reaches the programs that tests build.
 PORTABLE_TESTS := engine/netloop engine/looptls engine/loopproxy internal/relay internal/test/edge %/e2e/contract internal/test/autobahn
 
 .PHONY: test-portable
 test-portable: ## run the contract tests with the socket driver of macOS; vet all tests for macOS
 	GOFLAGS='$(GOFLAGS) -tags=portable' $(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(PORTABLE_TESTS)),$(PACKAGES))
+	GOFLAGS='$(GOFLAGS) -tags=portable' $(TEST_LONG_WAITS)
 	@GOOS=darwin GOARCH=arm64 $(GO) vet $(UNOPTIMIZED_ALL) $(filter-out $(addprefix ./,$(BENCH_SUITE)),$(PACKAGES))
 
 # The harnesses of these packages obey SLUICE_TEST_TLS; see internal/testrig/overtls.
@@ -289,6 +293,7 @@ TLS_TESTS := %/e2e/contract %/e2e/faults internal/sync/e2e/model internal/sync/s
 .PHONY: test-tls
 test-tls: $(NATS) ## run the contract tests, the WebSocket cases and the live checker over TLS (needs Node)
 	$(WITH_NATS) SLUICE_TEST_TLS=1 $(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(TLS_TESTS)),$(PACKAGES))
+	SLUICE_TEST_TLS=1 $(TEST_LONG_WAITS)
 	SLUICE_TEST_TLS=1 $(MAKE) conformance
 
 # Outside internal/aep/history/cluster, a test that needs NATS has "Cluster" in its name.
@@ -364,7 +369,7 @@ test-mutations: ## drop each check of access, approval and totals in turn; a tes
 	.ci/node .ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/test/mutations -mutations.run
 
 .PHONY: check
-check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents
+check: fmt-check vet lint tidy-check arch mutations-check ## format, vet, lint, import rules, go.mod, documents, tables of mutations
 
 # These tests compare a generated file with its source, and rewrite it with -update.
 GENERATORS := TestMetricsGolden|TestMetricsPageIsCurrent|TestAlertRulesAreCurrent|TestDashboardIsCurrent|TestSettingsPageIsCurrent|TestCLIDocument|TestIndexOfContracts
@@ -422,6 +427,10 @@ tidy-check: ## fail if go.mod or go.sum is not what the code needs
 .PHONY: arch
 arch: ## import rules, doc.go files, paths named in documents, a test for each protocol rule
 	$(GO) test ./internal/test/arch
+
+.PHONY: mutations-check
+mutations-check: ## fail if a table of "make test-mutations" does not match the code
+	$(GO) test -run '^TestMutationsMatchTheCode$$' ./internal/test/mutations
 
 .PHONY: rules
 rules: ## list where code and tests cite each protocol rule; fail if one has no test

@@ -1,5 +1,5 @@
 // Package mutations disables conditions of the product one at a time, and expects a test
-// to fail each time. It has only tests. Run them with "make test-mutations"; "make test" only
+// to fail each time. It has only tests. Run them with "make test-mutations"; "make check" only
 // checks that the tables still match the code.
 //
 // Add a new condition to the table of its subject:

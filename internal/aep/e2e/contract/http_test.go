@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // dialRaw opens a connection of the test.
@@ -91,10 +92,8 @@ func TestFullFromFitsInAQuery(t *testing.T) {
 
 // Covers R47.
 func TestSlowHeadIsCut(t *testing.T) {
+	slow.Only(t) // waits 10 s; TestHeadDeadline of package serve simulates it
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes 10 s")
-	}
 	f := fixture.Start(t, nil)
 	c := dialRaw(t, f, 0)
 	begin := time.Now()

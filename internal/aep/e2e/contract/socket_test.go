@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
 // TestBeforeHello is the left column of the table of R306 (W3).
@@ -100,10 +101,8 @@ func TestBinaryMessagesAreRefused(t *testing.T) {
 // TestHelloTimeout: no hello within 10 s.
 // Covers R308.
 func TestHelloTimeout(t *testing.T) {
+	slow.Only(t) // waits 10 s; TestHelloDeadline of package aepserver simulates it
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes 10 s")
-	}
 	f := fixture.Start(t, nil)
 	begin := time.Now()
 	w := f.Dial(t, relaytest.WSOptions{})
@@ -204,10 +203,8 @@ func TestClientPing(t *testing.T) {
 // gets its comment (R274).
 // Covers R330.
 func TestRelayPing(t *testing.T) {
+	slow.Only(t) // waits 25 s; TestSocketIsPingedAtIntervals and TestStreamPings of package aepserver simulate it
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes 25 s")
-	}
 	f := fixture.Start(t, nil)
 	begin := time.Now()
 	w, s := f.Socket(t, ""), f.Stream(t, "", relaytest.StreamOptions{})
