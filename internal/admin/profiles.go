@@ -41,6 +41,7 @@ func addProfiles(pages map[string]page) {
 	add("block", sampled("block", func(on bool) { runtime.SetBlockProfileRate(rate(on, blockNanoseconds)) }),
 		"where goroutines waited; ?seconds=30")
 	add("goroutine", pprof.Handler("goroutine"), "stacks of all goroutines; ?debug=2")
+	add("goroutineleak", pprof.Handler("goroutineleak"), "goroutines that nothing can wake, found by a collection; ?debug=1")
 	add("heap", pprof.Handler("heap"), "live allocations; ?gc=1 collects first")
 	add("mutex", sampled("mutex", func(on bool) { runtime.SetMutexProfileFraction(rate(on, mutexFraction)) }),
 		"holders of contended locks; ?seconds=30")

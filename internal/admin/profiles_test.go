@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // Every profile is served but the command line, which may hold secrets.
@@ -24,7 +26,7 @@ func TestProfiles(t *testing.T) {
 			t.Errorf("%s: %d %.200q, want %d and %q", target, got.status, got.body, status, want)
 		}
 	}
-	for _, name := range []string{"allocs", "goroutine", "heap", "threadcreate"} {
+	for _, name := range []string{"allocs", "goroutine", "goroutineleak", "heap", "threadcreate"} {
 		check(profilePrefix+name+"?debug=1", 200, "")
 		if got := f.get(profilePrefix + name); !isProfile([]byte(got.body)) {
 			t.Errorf("%s is no profile: %.40q", name, got.body)
@@ -49,6 +51,24 @@ func TestProfiles(t *testing.T) {
 	}
 	if got := f.get(profilePrefix+"heap", "Sec-Fetch-Site", "same-origin"); got.status != 200 {
 		t.Errorf("asked for by a link: %d", got.status)
+	}
+}
+
+func waitForNobody() { <-make(chan struct{}) }
+
+func waitForTheEnd(t *testing.T) { <-t.Context().Done() }
+
+func TestLeakProfileNamesOnlyWhatCannotWake(t *testing.T) {
+	f := serveSource(t, &fakeSource{}, timing{})
+	go waitForTheEnd(t)
+	go waitForNobody()
+	var leaks string
+	poll.Until(t, "the profile names the leak", func() bool {
+		leaks = f.get(profilePrefix + "goroutineleak?debug=1").body
+		return strings.Contains(leaks, "waitForNobody")
+	})
+	if strings.Contains(leaks, "waitForTheEnd") {
+		t.Errorf("a goroutine that can wake is named:\n%s", leaks)
 	}
 }
 
