@@ -7,7 +7,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/mattn/go-isatty"
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/lib/platform"
@@ -16,7 +15,7 @@ import (
 // CanAsk reports whether a command's standard input is a terminal.
 func CanAsk(cmd *cli.Command) bool {
 	f, ok := cmd.Root().Reader.(*os.File)
-	return ok && (isatty.IsTerminal(f.Fd()) || isatty.IsCygwinTerminal(f.Fd()))
+	return ok && isAnyTerminal(f)
 }
 
 // Attended reports whether somebody would see a question and could answer it: it is

@@ -5,7 +5,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/fatih/color"
 	"github.com/mattn/go-isatty"
 	"golang.org/x/term"
 
@@ -24,11 +23,15 @@ func Terminal(w io.Writer) *os.File {
 	return f
 }
 
+// isAnyTerminal also counts the terminals of Cygwin and MSYS2, which are pipes to Windows.
+func isAnyTerminal(f *os.File) bool {
+	return isatty.IsTerminal(f.Fd()) || isatty.IsCygwinTerminal(f.Fd())
+}
+
 // JSONOut returns standard output for a command that prints JSON. On a terminal it
 // escapes control and direction characters; a pipe or file gets every byte (R1555).
 func (e *Env) JSONOut() io.Writer {
-	f, ok := e.Stdout.(*os.File)
-	if ok && (isatty.IsTerminal(f.Fd()) || isatty.IsCygwinTerminal(f.Fd())) {
+	if f, ok := e.Stdout.(*os.File); ok && isAnyTerminal(f) {
 		return &termsafe.JSONWriter{Out: f}
 	}
 	return e.Stdout
@@ -43,15 +46,15 @@ func Height(w io.Writer) (lines int) {
 }
 
 // Look returns the rendering options for output to w. A terminal gets its
-// own width, and colour unless NO_COLOR or TERM disables it. Other output is
-// plain and not truncated.
+// own width, and colour unless NO_COLOR or TERM disables it or standard output
+// is redirected. Other output is plain and not truncated.
 func Look(w io.Writer, utc bool) render.Options {
 	o := render.Options{Location: time.Local}
 	if utc {
 		o.Location = time.UTC
 	}
 	if f := Terminal(w); f != nil {
-		o.Color = !color.NoColor
+		o.Color = os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" && isAnyTerminal(os.Stdout)
 		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
 			o.Width = width
 		}
