@@ -74,7 +74,7 @@ func ParseAccess(path string, text []byte) (*Access, error) {
 // suspectText returns a line of text, or all of it if that is not UTF-8 at all.
 func suspectText(text []byte, line int) []byte {
 	if lines := bytes.Split(text, []byte("\n")); jsontext.ForeignEncoding(text) == "" && line >= 1 && line <= len(lines) {
-		return append([]byte(" "), lines[line-1]...) // no byte order mark belongs at its start
+		return append([]byte(byteOrderMark), lines[line-1]...) // a second mark is misplaced
 	}
 	return text
 }

@@ -74,3 +74,36 @@ func TestSecretsNameTheirEncoding(t *testing.T) {
 		t.Errorf("CleanSecret: %v", err)
 	}
 }
+
+// In Windows PowerShell, ">>" appends UTF-16. Covers R922.
+func TestAnAppendedLineInAnotherEncodingIsNamed(t *testing.T) {
+	wide := func(text string) string { return strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
+	f := func(err error, want string) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+	access := func(text string) error {
+		_, err := ParseAccess("file", []byte(text))
+		return err
+	}
+	tokens := func(text string) error {
+		_, err := ReadTokens("file", strings.NewReader(text))
+		return err
+	}
+	for _, end := range []string{"\n", "\r\n"} {
+		table, token := "[[grant]]"+end, "a-token"+end
+		f(access("# ours"+end+wide(table)), "UTF-16")
+		f(access("\xff\xfe"+wide("# ours"+end)+table), "UTF-16")
+		f(tokens(token+wide(token)), "UTF-16")
+		f(tokens("\xff\xfe"+wide(token)+token), "UTF-16")
+		f(tokens("\xff\xfe"+wide(token)+strings.Repeat(token, MaxFileTokens)), "UTF-16")
+	}
+	if err := access("# ours\n\x00" + wide("[[grant]]")); err == nil || strings.Contains(err.Error(), "UTF-16LE") {
+		t.Errorf("big-endian: %v", err)
+	}
+	if err := tokens(strings.Repeat("a", MaxFileTokenBytes+1)); err == nil || strings.Contains(err.Error(), "UTF") {
+		t.Errorf("a long token: %v", err)
+	}
+}

@@ -11,7 +11,7 @@ import (
 )
 
 // errSyntax replaces the parser's messages, which can quote the input.
-var errSyntax = errors.New("not valid TOML: check for a missing quote or bracket, or a repeated key or table")
+var errSyntax = errors.New("not valid TOML: check for a missing quote or bracket, a repeated key or table, or a line in UTF-16")
 
 // syntaxError explains a syntax error at a line and a column of bytes, which count from 1.
 // It names the causes that come from copying and pasting, because editors hide most of
@@ -35,7 +35,7 @@ func syntaxCause(line []byte, column int) string {
 	c, _ := utf8.DecodeRune(rest)
 	switch {
 	case bytes.Contains(bytes.TrimSuffix(line, []byte("\r\n")), []byte("\r")):
-		return "the lines end in CR; use LF or CRLF"
+		return "the lines end in CR, or this one is UTF-16; save the file as UTF-8 with LF or CRLF"
 	case bytes.HasPrefix(start, []byte("```")), bytes.HasPrefix(start, []byte("~~~")):
 		return "remove the Markdown fences"
 	case !utf8.Valid(line):

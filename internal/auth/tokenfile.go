@@ -190,8 +190,10 @@ func parseTokens(r io.Reader) (tokens []string, line int, err error) {
 		switch wrong := checkToken(token); {
 		case len(token) == 0 || token[0] == '#':
 			continue
+		case errors.Is(wrong, ErrTokenText):
+			return nil, line, NameEncoding([]byte(text), fmt.Errorf("%w, and the file must not mix UTF-8 and UTF-16", wrong))
 		case wrong != nil:
-			return nil, line, NameEncoding([]byte(text), wrong)
+			return nil, line, wrong
 		case len(tokens) == MaxFileTokens:
 			return nil, line, ErrTokenFileCount
 		}
@@ -206,10 +208,10 @@ func parseTokens(r io.Reader) (tokens []string, line int, err error) {
 // checkToken fails for a token that a client could not send in a header.
 func checkToken(token string) error {
 	switch {
-	case len(token) > MaxFileTokenBytes:
-		return ErrTokenLength
 	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 		return ErrTokenText
+	case len(token) > MaxFileTokenBytes: // second, because lines in another encoding read as one
+		return ErrTokenLength
 	}
 	return nil
 }
