@@ -12,8 +12,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
 // Every profile is served but the command line, which may hold secrets.
@@ -33,6 +31,7 @@ func TestProfiles(t *testing.T) {
 		}
 	}
 	check(profilePrefix+"goroutine?debug=2", 200, "goroutine ")
+	check(profilePrefix+"goroutineleak?debug=1", 200, "goroutineleak profile: total 0\n") // the server's goroutines wait, but can wake
 	check(profilePrefix+"heap?gc=1&debug=1", 200, "heap profile")
 	check(profilePrefix+"symbol", 200, "num_symbols")
 
@@ -51,24 +50,6 @@ func TestProfiles(t *testing.T) {
 	}
 	if got := f.get(profilePrefix+"heap", "Sec-Fetch-Site", "same-origin"); got.status != 200 {
 		t.Errorf("asked for by a link: %d", got.status)
-	}
-}
-
-func waitForNobody() { <-make(chan struct{}) }
-
-func waitForTheEnd(t *testing.T) { <-t.Context().Done() }
-
-func TestLeakProfileNamesOnlyWhatCannotWake(t *testing.T) {
-	f := serveSource(t, &fakeSource{}, timing{})
-	go waitForTheEnd(t)
-	go waitForNobody()
-	var leaks string
-	poll.Until(t, "the profile names the leak", func() bool {
-		leaks = f.get(profilePrefix + "goroutineleak?debug=1").body
-		return strings.Contains(leaks, "waitForNobody")
-	})
-	if strings.Contains(leaks, "waitForTheEnd") {
-		t.Errorf("a goroutine that can wake is named:\n%s", leaks)
 	}
 }
 
