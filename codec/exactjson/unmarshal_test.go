@@ -36,6 +36,15 @@ var cases = []struct {
 	{`{"option":"deny","\u006fption":"allow"}`, `{"option":"allow"}`, true},
 	{`{"child":{"kind":"a"},"child":{}}`, `{"child":{}}`, true},
 	{`{"other":[{"a":1,"b":{},"a":2}]}`, `{}`, true},
+	{`{"by_name":{"a":{}},"by_name":{"b":{}}}`, `{"by_name":{"b":{}}}`, true},
+	{`{"list":[{"kind":"a"}],"list":[{}]}`, `{"list":[{}]}`, true},
+	{`{"option":"allow","option":null}`, `{}`, true},
+	{`{"raw":{"a":1,"a":2}}`, `{"raw":{"a":1,"a":2}}`, true},
+	{`{"Child":1,"option":"deny"}`, `{"option":"deny"}`, false},
+	{`{"Child":1,"option":"deny","Option":"allow"}`, `{"option":"deny"}`, true},
+	{`{"byname":{},"by-name":{},"by_name":{}}`, `{}`, false},
+	{"{\"option\":\"a\xff\\ud800\"}", "{\"option\":\"a\ufffd\ufffd\"}", false},
+	{"{\"a\xff\":1,\"a\xfe\":2}", `{}`, true},
 }
 
 func TestNamesAreExact(t *testing.T) {
@@ -54,7 +63,7 @@ func TestNamesAreExact(t *testing.T) {
 			t.Errorf("%s: unique %+v, %v", c.text, unique, err)
 		}
 	}
-	for _, text := range []string{``, `{"option":`, `[]`, `{"option":1}`, `{"list":{}}`} {
+	for _, text := range []string{``, `{"option":`, `[]`, `{"option":1}`, `{"list":{}}`, `{"option":1,"option":"allow"}`} {
 		if Unmarshal([]byte(text), &outer{}) == nil || UnmarshalUnique([]byte(text), &outer{}) == nil {
 			t.Errorf("%q is accepted", text)
 		}
