@@ -2,17 +2,16 @@ package synccmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"strings"
 	"unicode/utf8"
 
-	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/input"
 	"github.com/sluice-relay/sluice/internal/sync/device"
@@ -157,106 +156,80 @@ func (l *rowLines) next() (devicestore.Edit, error) {
 // errRowLine shows the expected form of a line.
 var errRowLine = errors.New(`not {"table":"...","id":"...","row":{...}}`)
 
-// lineMembers lists the allowed members. hlc comes from export and is replaced
+// lineMembers has the members that a line may have. hlc comes from export and is replaced
 // by a new one; deleted comes from list --deleted --json.
-var lineMembers = []string{"table", "id", "hlc", "schemaVersion", "deleted", "row"}
+type lineMembers struct {
+	Table   lineMember `json:"table"`
+	ID      lineMember `json:"id"`
+	HLC     lineMember `json:"hlc"`
+	Schema  lineMember `json:"schemaVersion"`
+	Deleted lineMember `json:"deleted"`
+	Row     lineMember `json:"row"`
+}
+
+// lineMember is a value as it is written, or nil if the member is absent.
+type lineMember []byte
+
+// UnmarshalJSON refuses a second value.
+func (m *lineMember) UnmarshalJSON(value []byte) error {
+	if *m != nil {
+		return errors.New("it occurs twice")
+	}
+	*m = bytes.Clone(value)
+	return nil
+}
+
+// decode leaves into alone if the member is absent. It refuses half a surrogate pair.
+func (m lineMember) decode(into any) error {
+	if m == nil {
+		return nil
+	}
+	return json.Unmarshal(m, into)
+}
 
 // parseRowLine reads one line. Data is a copy.
 func parseRowLine(text []byte) (devicestore.Edit, error) {
-	members, err := splitRowLine(text)
-	if errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF // the line ends, not the input
+	var table, id *string
+	var deleted bool
+	line, err := splitRowLine(text)
+	if err == nil {
+		err = cmp.Or(line.Table.decode(&table), line.ID.decode(&id), line.Deleted.decode(&deleted))
 	}
-	if err != nil {
-		return devicestore.Edit{}, fmt.Errorf("%w: %w", errRowLine, err)
-	}
-	var of struct {
-		Table, ID *string
-		Deleted   bool
-		Row       json.RawMessage
-	}
-	of.Row = members["row"]
-	err = errors.Join(lineText(members["table"], &of.Table), lineText(members["id"], &of.ID))
-	if deleted := members["deleted"]; err == nil && deleted != nil {
-		err = json.Unmarshal(deleted, &of.Deleted)
-	}
-	if err != nil {
-		return devicestore.Edit{}, fmt.Errorf("%w: %w", errRowLine, err)
-	}
-	none := bytes.Equal(of.Row, []byte("null"))
+	none := bytes.Equal(line.Row, []byte("null"))
 	switch {
-	case of.Table == nil || of.ID == nil:
+	case err != nil:
+		return devicestore.Edit{}, fmt.Errorf("%w: %w", errRowLine, err)
+	case table == nil || id == nil:
 		return devicestore.Edit{}, fmt.Errorf("%w: table or id is missing", errRowLine)
-	case of.Deleted && of.Row != nil && !none:
+	case deleted && line.Row != nil && !none:
 		return devicestore.Edit{}, fmt.Errorf("%w: deleted, and has a row", errRowLine)
-	case of.Row == nil && !of.Deleted:
+	case line.Row == nil && !deleted:
 		return devicestore.Edit{}, fmt.Errorf("%w: row is missing", errRowLine)
 	}
-	edit := devicestore.Edit{Key: devicestore.Key{Table: *of.Table, ID: *of.ID}}
-	if version := members["schemaVersion"]; version != nil && (json.Unmarshal(version, &edit.Schema) != nil || edit.Schema < 1) {
+	edit := devicestore.Edit{Key: devicestore.Key{Table: *table, ID: *id}}
+	if line.Schema != nil && (line.Schema.decode(&edit.Schema) != nil || edit.Schema < 1) {
 		return devicestore.Edit{}, fmt.Errorf("%w: schemaVersion is not a positive whole number", errRowLine)
 	}
 	if !none {
-		edit.Data = of.Row
+		edit.Data = line.Row
 	}
 	return edit, nil
 }
 
 // splitRowLine returns a line's members. As on the device, names are
 // case-sensitive and must be unique (D10).
-func splitRowLine(text []byte) (map[string]json.RawMessage, error) {
+func splitRowLine(text []byte) (line lineMembers, err error) {
 	if !utf8.Valid(text) {
-		return nil, errors.New("it is not UTF-8")
+		return line, errors.New("it is not UTF-8")
 	}
-	dec := json.NewDecoder(bytes.NewReader(text))
-	if begin, err := dec.Token(); err != nil {
-		return nil, err
-	} else if begin != json.Delim('{') {
-		return nil, errors.New("it is not an object")
+	// The device judges the row's names, and a row may hold half a surrogate pair.
+	err = json.Unmarshal(text, &line, json.RejectUnknownMembers(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	wrong, ok := errors.AsType[*json.SemanticError](err)
+	switch {
+	case !ok:
+		return line, err
+	case wrong.JSONPointer == "":
+		return line, errors.New("it is not an object")
 	}
-	members := make(map[string]json.RawMessage, len(lineMembers))
-	for dec.More() {
-		token, err := dec.Token()
-		if err != nil {
-			return nil, err
-		}
-		name, _ := token.(string) // a member name is always a string
-		if !slices.Contains(lineMembers, name) {
-			return nil, fmt.Errorf("unknown member %.40q", name)
-		}
-		if members[name] != nil {
-			return nil, fmt.Errorf("%s occurs twice", name)
-		}
-		var value json.RawMessage
-		if err := dec.Decode(&value); err != nil {
-			return nil, err
-		}
-		members[name] = value
-	}
-	if _, err := dec.Token(); err != nil {
-		return nil, err
-	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("unexpected text after the object")
-	}
-	return members, nil
-}
-
-// lineText decodes a string member; null or absence leaves text nil. It rejects
-// a lone surrogate, which encoding/json would turn into U+FFFD.
-func lineText(value json.RawMessage, text **string) error {
-	if value == nil {
-		return nil
-	}
-	if err := json.Unmarshal(value, text); err != nil || *text == nil {
-		return err
-	}
-	spelled, err := synccrypt.Canonical(nil, value)
-	if err != nil {
-		return err
-	}
-	if strings.Count(**text, "\uFFFD") != bytes.Count(spelled, []byte("\uFFFD")) {
-		return errors.New("half a surrogate pair")
-	}
-	return nil
+	return line, fmt.Errorf("%.40q: %w", wrong.JSONPointer.LastToken(), wrong.Err)
 }

@@ -121,18 +121,15 @@ func TestDeviceLines(t *testing.T) {
 	const good = `{"table":"t","id":"a","row":{}}` + "\n"
 	f("no JSON", good+"x", `stdin:2: not {"table".*; the lines before it are written`, 1)
 	f("member", good+`{"table":"t","id":"b","row":{},"x":1}`, "stdin:2: ", 1)
-	f("twice", good+`{"table":"t","id":"b","id":"c","row":{}}`, "stdin:2: .*id occurs twice", 1)
-	f("other case", good+`{"table":"t","ID":"b","row":{}}`, "stdin:2: .*unknown member \"ID\"", 1)
+	f("twice", good+`{"table":"t","id":"b","id":"c","row":{}}`, "stdin:2: .*\"id\": it occurs twice", 1)
+	f("other case", good+`{"table":"t","ID":"b","row":{}}`, "stdin:2: .*\"ID\": unknown", 1)
 	f("no UTF-8", good+`{"table":"t","id":"b`+"\xff"+`","row":{}}`, "stdin:2: .*not UTF-8", 1)
-	f("half a pair", good+`{"table":"t","id":"\ud800","row":{}}`, "stdin:2: .*half a surrogate pair", 1)
+	f("half a pair", good+`{"table":"t","id":"\ud800","row":{}}`, "stdin:2: .*surrogate pair", 1)
 	f("no object", good+`[]`, "stdin:2: .*not an object", 1)
-	for _, cut := range []string{`{"table":"t","id":"b","row":`, `{"table":"t","id"`} {
-		f("cut before a value", good+cut, "stdin:2: .*unexpected EOF", 1)
+	for _, cut := range []string{`{"table":"t","id":"b","row":`, `{"table":"t","id"`, `{"table":"t","id":"b","row":{}`, `{"table":"t","id":"b",`, `{`} {
+		f("cut", good+cut, "stdin:2: .*unexpected EOF", 1)
 	}
-	for _, cut := range []string{`{"table":"t","id":"b","row":{}`, `{"table":"t","id":"b",`, `{`} {
-		f("cut between members", good+cut, "stdin:2: .*unexpected end of JSON input", 1)
-	}
-	f("two", good+`{"table":"t","id":"b","row":{}}{}`, "stdin:2: .*text after the object", 1)
+	f("two", good+`{"table":"t","id":"b","row":{}}{}`, "stdin:2: .*after top-level value", 1)
 	f("no id", "\n"+good+`{"table":"t","row":{}}`, "stdin:3: .*table or id is missing", 1)
 	f("no row", `{"table":"t","id":"b"}`, "stdin:1: .*row is missing", 0)
 	f("both", `{"table":"t","id":"b","deleted":true,"row":{}}`, "deleted, and has a row", 0)
@@ -200,5 +197,14 @@ func TestRowLine(t *testing.T) {
 	row.Data = []byte(`{"not":"a manifest"}`)
 	if got := string(rowLine(nil, row, render.Options{})); !strings.HasSuffix(got, ` {"not":"a manifest"}`) {
 		t.Errorf("what is no manifest is told as %q", got)
+	}
+}
+
+// A browser can store half a surrogate pair, so an export may have one in a row.
+func TestLineKeepsARowAsWritten(t *testing.T) {
+	const row = `{"\ud800": 1e999, "\ud801": "\udc00"}`
+	edit, err := parseRowLine([]byte(`{"table":"t","id":"a","row":` + row + `}`))
+	if err != nil || string(edit.Data) != row {
+		t.Errorf("got %s, %v", edit.Data, err)
 	}
 }
