@@ -27,7 +27,7 @@ var (
 var (
 	VercelAISDK = Framework{"Vercel AI SDK", nodetest.Packages{
 		Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
-		Names: []string{"ai@7.1.25", "@ai-sdk/otel@1.0.196", "@ai-sdk/anthropic@4.0.129", "@opentelemetry/sdk-node@0.303.0"},
+		Names: []string{"ai@7.1.27", "@ai-sdk/otel@1.0.211", "@ai-sdk/anthropic@4.0.129", "@opentelemetry/sdk-node@0.303.0"},
 	}, vercelScript}
 
 	LangChain = Framework{"LangChain", nodetest.Packages{
