@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 var plainPackages = nodetest.Packages{
 	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
 	Names: []string{
-		"playwright-core@1.66.1", "@ag-ui/client@1.0.7", "@ag-ui/core@1.0.7", "zod@4.7.4", "hono@5.0.9", "@hono/node-server@2.2.0",
+		"playwright-core@1.66.1", "@ag-ui/client@1.0.7", "@ag-ui/core@1.0.7", "zod@4.7.4", "hono@5.0.10", "@hono/node-server@2.2.0",
 	},
 }
 

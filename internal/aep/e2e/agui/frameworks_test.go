@@ -14,7 +14,7 @@ var frameworks = nodetest.Packages{
 	Names: []string{
 		"playwright-core@1.66.1", "@ag-ui/mastra@2.0.2", "@mastra/core@1.85.0",
 		"@copilotkit/runtime@1.85.0", "@copilotkit/react-core@1.83.0", "@ag-ui/client@1.0.7", "@ag-ui/core@1.0.7", "rxjs@7.8.1",
-		"zod@4.7.4", "react@19.3.1", "react-dom@19.3.1", "hono@5.0.9", "@hono/node-server@2.2.0", "esbuild@0.28.2",
+		"zod@4.7.4", "react@19.3.1", "react-dom@19.3.1", "hono@5.0.10", "@hono/node-server@2.2.0", "esbuild@0.28.2",
 	},
 }
 

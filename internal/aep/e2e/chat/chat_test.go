@@ -30,7 +30,7 @@ var packages = nodetest.Packages{
 	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
 	Names: []string{
 		"playwright-core@1.66.1", "ai@7.1.27", "@ai-sdk/react@4.0.219", "react@19.3.1", "react-dom@19.3.1",
-		"zod@4.7.4", "hono@5.0.9", "@hono/node-server@2.2.0", "jose@6.3.3", "esbuild@0.28.2",
+		"zod@4.7.4", "hono@5.0.10", "@hono/node-server@2.2.0", "jose@6.3.3", "esbuild@0.28.2",
 	},
 }
 
