@@ -76,6 +76,22 @@ func TestAnAnswersTextReachesOnlyTheRecordAndItsEvent(t *testing.T) {
 	})
 }
 
+// Covers R5021, R5051.
+func TestWhatAPersonTypesIsContentUnderAQuestionWithoutAny(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		metadata := object{"capture": "metadata"}
+		n.command("ada", answerTo(n.open("reason", metadata), object{"option": "deny", "text": "hunter2"}), "accepted")
+		n.command("ada", allowWith(n.open("form", refund("metadata")), "80"), "accepted")
+		n.allowed("plain", metadata)
+		wantParts(t, n.events("plain")[3].text, `"capture":"metadata"`)
+		for _, path := range []string{"/questions", "/stream?cursor=start&live=0"} {
+			wantParts(t, n.get("ada", path), "hunter2", "too")
+			wantParts(t, n.get("phone", path), `"option":"allow"`, `"option":"deny"`)
+			wantNone(t, n.get("phone", path), "hunter2", "too")
+		}
+	})
+}
+
 // Covers R5014, R5021, R5022.
 func TestTheFirstCommandCountsAndItsRepeatIsAcknowledged(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {

@@ -113,7 +113,7 @@ func (a *Act) accepted() event {
 
 func (r *Record) answered() event {
 	a, capture := r.Answer, r.Capture
-	if (a.Text != "" || a.Values != nil) && capture == "redacted" { // nobody has redacted what a person types
+	if a.Text != "" || a.Values != nil { // the asker's level says nothing of what a person types
 		capture = "full"
 	}
 	return event{
