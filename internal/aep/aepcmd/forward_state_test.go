@@ -222,6 +222,23 @@ func TestForwardKeepsACursorForEachToken(t *testing.T) {
 	r.expect("blue1", "/all", "b2")
 }
 
+// Covers R4871.
+func TestForwardTakesNoEventOfAnotherFleetForARepeat(t *testing.T) {
+	r := newChannelRig(t)
+	r.expect("blue0", "/all", "")
+	r.fail("blue", "same")
+	r.expect("blue0", "/all", "same")
+	r.fail("green", "same")
+	r.expect("green0", "/all", "same")
+	r.expect("blue1", "/all", "", "--since=1h")
+}
+
+// Covers R2804 and R4871.
+func TestForwardAcceptsAFilterOnAPublishersFleet(t *testing.T) {
+	r := newChannelRig(t)
+	r.expect("blue0", "/all", "", `--filter={"sluicefleet":"blue"}`)
+}
+
 // Covers R4896.
 func TestForwardKnowsThatALiveRunHasCaughtUp(t *testing.T) {
 	r := newChannelRig(t)

@@ -60,6 +60,13 @@ func fromJSON(positions []aep.Position) []byte {
 	return encode(list)
 }
 
+// wantsFleets reports whether to ask for fleets even with a token of one. A FleetSink's
+// memory may outlast the token, and the relay refuses that with some filters (R2804).
+func (f *follower) wantsFleets() bool {
+	filter, err := aep.ParseFilter([]byte(f.o.Filter))
+	return f.o.ShowFleet || (f.fleetSink != nil && err == nil && !filter.TestsFleet())
+}
+
 // query returns the parameters of GET /stream. Positions always go in from,
 // since Last-Event-ID would resume the other sessions too.
 func (f *follower) query(r *request) url.Values {
@@ -74,7 +81,7 @@ func (f *follower) query(r *request) url.Values {
 		query.Set("delay", f.o.Delay)
 	}
 	query.Set(aep.ShowFleet, aep.ShowFleetAuto)
-	if f.o.ShowFleet {
+	if f.wantsFleets() {
 		query.Set(aep.ShowFleet, "1")
 	}
 	if f.offers.heartbeat { // a relay that lacks it would log a warning

@@ -23,7 +23,7 @@ type Sink interface {
 type FleetSink interface {
 	Sink
 	// EventOfFleet is called in place of Event. fleet is "" unless the relay has named it,
-	// which it may do without Options.ShowFleet.
+	// which it is asked to do even without Options.ShowFleet.
 	EventOfFleet(text []byte, fleet string) error
 }
 
