@@ -49,8 +49,8 @@ func refuseParameters(x *serve.Exchange) bool {
 
 // readRefusal names the first parameter of a GET that looks like a restriction but has no
 // effect, or returns "" (R4801). Other unknown parameters pass, because polyfills, proxies and
-// newer clients add their own. An empty fleet or person is most likely an unset variable, and
-// would show everybody's data to one customer.
+// newer clients add their own. An empty fleet or attribute of a row is most likely an unset
+// variable, and would show everybody's data to one customer.
 func readRefusal(h *http1.Head) string {
 	route := routeOf(h)
 	known, listed := parametersOf[route]
@@ -61,7 +61,7 @@ func readRefusal(h *http1.Head) string {
 		switch {
 		case !slices.Contains(known, name) && looksLikeRestriction(name, known):
 			return fmt.Sprintf("the query parameter %+.64q has no effect here: %s%s", name, readsOnly(route, known), adviceFor(route, name))
-		case value == "" && (name == "fleet" || name == "person"):
+		case value == "" && (name == "fleet" || slices.Contains(aep.RowAttributes[:], name)):
 			return "the query parameter " + name + " is empty; to select any " + name + ", leave it out"
 		}
 	}

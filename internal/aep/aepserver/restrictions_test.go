@@ -62,7 +62,7 @@ func TestOtherParametersPassWithoutAWord(t *testing.T) {
 }
 
 // Covers R34 and R4801.
-func TestAnEmptyFleetOrPersonIsRefused(t *testing.T) {
+func TestAnEmptySelectionIsRefused(t *testing.T) {
 	for target, name := range map[string]string{
 		"/usage?":                       "fleet",
 		"/sessions?":                    "fleet",
@@ -70,11 +70,15 @@ func TestAnEmptyFleetOrPersonIsRefused(t *testing.T) {
 		"/sessions/events?session=a&":   "fleet",
 		"/sessions?watch=1&":            "person",
 		"/sessions?watch=1&person=bob&": "person",
+		"/sessions?watch=1&state=idle&": "project",
+		"/sessions?watch=1&project=p&":  "agent",
+		"/sessions?watch=1&agent=a&":    "host",
+		"/sessions?watch=1&host=h&":     "state",
 	} {
 		for _, empty := range []string{name + "=", name} {
 			aeptest.WantInOrder(t, openingOf(aeptest.NewRig(t, 1<<20), target+empty), " 400 ", "Access-Control-Allow-Origin: *", name+" is empty")
 		}
-		for _, other := range []string{"", name + "=default"} {
+		for _, other := range []string{"", name + "=idle"} {
 			if got := openingOf(aeptest.NewRig(t, 1<<20), target+other); strings.Contains(got, " 400 ") {
 				t.Errorf("%s: %q", target+other, got)
 			}

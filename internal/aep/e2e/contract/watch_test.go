@@ -144,7 +144,7 @@ func TestWatchFiltersWholeSessions(t *testing.T) {
 	f.Post(t, asks("a", 0), runStarts("b", 0), relaytest.Event{Session: "c", Agent: "other", Type: "attention.requested"}.JSON())
 	viewers := []watcher{
 		watchSocket(f.Socket(t, ""), `,"filter":{"state":["waiting","idle"],"agent":"probe"}`),
-		watchStream(t, f, "state=waiting&state=idle&agent=probe&host=", relaytest.StreamOptions{}),
+		watchStream(t, f, "state=waiting&state=idle&agent=probe", relaytest.StreamOptions{}),
 	}
 	for _, v := range viewers {
 		if m := v.snapshot("row a waiting"); m.Open || !slices.Contains(m.May, "control") {
