@@ -193,7 +193,7 @@ func (a *app) showOpenQuestion(ctx context.Context, cmd *cli.Command, listed ses
 	case len(open) > 1 || s.OpenQuestions > len(s.Questions):
 		err = needsAttention(cmd, "several questions are open")
 	case len(open) == 0 && len(s.Open()) > 0:
-		err = needsAttention(cmd, "only the agent's window takes an answer now: answer in the terminal")
+		err = needsAttention(cmd, "only the agent's window takes an answer now: "+s.Open()[0].WhereToAnswer())
 	case len(open) == 0:
 		err = needsAttention(cmd, cannotBeShown)
 	}

@@ -30,9 +30,9 @@ func (e Event) InTerminal() bool {
 	return slices.Contains(via, any("oob")) && !slices.Contains(via, any("control"))
 }
 
-// whereToAnswer names that window. A terminal does not know who sits at it, so
+// WhereToAnswer names that window. A terminal does not know who sits at it, so
 // a question that names people is asked in an application.
-func (e Event) whereToAnswer() string {
+func (e Event) WhereToAnswer() string {
 	if len(e.Data.List("for")) > 0 {
 		return "answer in the application"
 	}
@@ -72,7 +72,7 @@ func (e Event) Question() (rows []Row, brief bool) {
 		rows = append(rows, Needed(Dim, "expires="+at))
 	}
 	if e.InTerminal() {
-		rows = append(rows, Needed(Yellow, e.whereToAnswer()))
+		rows = append(rows, Needed(Yellow, e.WhereToAnswer()))
 	}
 	return rows, brief
 }
@@ -194,7 +194,7 @@ func (s *summary) question() {
 	}
 	s.tag("expires", s.Data.Text("expires_at"))
 	if s.InTerminal() {
-		s.add("(" + s.whereToAnswer() + ")")
+		s.add("(" + s.WhereToAnswer() + ")")
 	}
 	s.tag("id", s.ID) // a response must quote this ID
 }
