@@ -60,6 +60,7 @@ type Records interface {
 	// until visit returns false. One that changes meanwhile may come again.
 	List(ctx context.Context, q RecordQuery, visit func(Stored) bool) error
 	// OfSession visits the records whose ID begins with session and a dot, until visit returns false.
+	// One that changes meanwhile may come again.
 	OfSession(ctx context.Context, fleet, session string, visit func(Stored) bool) error
 	// Charges returns the sum of Charge for each fleet that has a record. While Follow runs, it
 	// takes time for each fleet, not for each record. In a cluster it may lag a moment.

@@ -59,12 +59,13 @@ func (k *Keeper) eachOfSession(fleet, session string, work func(ctx context.Cont
 		running sync.WaitGroup
 		slots   = make(chan struct{}, maxBlanking)
 		failed  = make(chan error, 1)
+		seen    = map[string]bool{} // by ID, because one that has been blanked may come again
 	)
 	visit := func(s history.Stored) bool {
 		if s.Revision == 0 {
 			return true
 		}
-		records++
+		seen[s.ID] = true
 		if r, err := Decode(s); err == nil && r.Deleted && !r.Purge {
 			return true
 		}
@@ -85,7 +86,7 @@ func (k *Keeper) eachOfSession(fleet, session string, work func(ctx context.Cont
 	err := k.visitSession(fleet, session, visit)
 	running.Wait()
 	close(failed)
-	return records, cmp.Or(unlessAbsent(err), <-failed)
+	return len(seen), cmp.Or(unlessAbsent(err), <-failed)
 }
 
 func (k *Keeper) visitSession(fleet, session string, visit func(history.Stored) bool) error {

@@ -87,6 +87,17 @@ func TestADeletionBlanksTheQuestionsOfEitherSession(t *testing.T) {
 }
 
 // Covers R5026.
+func TestADeletionCountsEachRecordOnce(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.askInEachState()
+		for _, revisits := range []bool{true, false} {
+			n.file.revisits.Store(revisits)
+			wantParts(t, read(n.send("admin", "DELETE /sessions?session=job", "")).Body, `"kept_questions":4,`)
+		}
+	})
+}
+
+// Covers R5026.
 func TestADeletionOnAnOlderNodeIsAppliedAtOnce(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.stop()

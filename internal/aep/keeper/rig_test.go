@@ -55,6 +55,7 @@ type file struct {
 	*historystore.Log
 	isOlder      bool                   // it knows no records, like an older release
 	losesAcks    atomic.Bool            // a swap happens, and reports an error
+	revisits     atomic.Bool            // a session's records come twice, as in a cluster after a change
 	afterRead    atomic.Pointer[func()] // runs once, after a record has been read
 	swaps, reads atomic.Int64
 }
@@ -89,6 +90,14 @@ func (r faultyRecords) Swap(ctx context.Context, next history.Stored) (uint64, e
 		return 0, errors.New("no acknowledgement")
 	}
 	return revision, err
+}
+
+func (r faultyRecords) OfSession(ctx context.Context, fleet, session string, visit func(history.Stored) bool) error {
+	err := r.inner.OfSession(ctx, fleet, session, visit)
+	if err != nil || !r.file.revisits.Load() {
+		return err
+	}
+	return r.inner.OfSession(ctx, fleet, session, visit)
 }
 
 func withNode(t *testing.T, test func(*testing.T, *node)) {
