@@ -56,7 +56,7 @@ export const format = {
 		// The browser chooses the ID, which may name a session that is no thread at all.
 		const isAllowed = thread ? thread.owner === post.owner : start.isNewSession;
 		if (!isAllowed) throw new Refusal(404, noThreadText);
-		const before = thread ? settled(thread) : { owner: post.owner, messages: [], state: {}, interrupts: [], questions: [], abandoned: [] };
+		const before = thread ? settled(thread) : { owner: post.owner, messages: [], state: {}, interrupts: [], questions: [], abandoned: [], usedIDs: [] };
 		const reply = new AgentReply(post, before, start);
 		post.onAccept(reply);
 		return reply;

@@ -5,7 +5,7 @@ import { sleep } from "../chat/signals.mjs";
 import { callAgent, streamFrom } from "./agent.mjs";
 import { Board, textOf } from "./board.mjs";
 import { newKey, Seal } from "./seal.mjs";
-import { checkAnswers, merge, messagesFor, withPost } from "./thread.mjs";
+import { agentsIDOf, checkAnswers, maxUsedIDs, merge, messagesFor, pagesIDOf, withPost } from "./thread.mjs";
 import { cutOff, Unfinished } from "./unfinished.mjs";
 
 /** @import { Interrupt, ResumeEntry } from "../ag-ui.mjs" */
@@ -78,11 +78,12 @@ export class AgentReply {
 	snapshot(stage) {
 		const { agent, input } = this.#post;
 		const messages = merge(this.saved.messages, input.messages, agent.messages);
-		const content = { messages, state: agent.state, ...this.#waiting };
+		const usedIDs = [...new Set([...this.saved.usedIDs, ...this.#waiting.interrupts.map(({ id }) => id)])].slice(0, maxUsedIDs);
+		const content = { messages, state: agent.state, usedIDs, ...this.#waiting };
 		if (stage !== "whole" && this.#hasStarted) {
 			content.messages = cutOff(messages);
 			// No page hears of the interrupts of a run that does not finish.
-			content.abandoned = [...content.abandoned, ...content.interrupts.map(({ id }) => id)];
+			content.abandoned = [...content.abandoned, ...content.interrupts.map(({ id }) => agentsIDOf(content, id))];
 			content.interrupts = [];
 		}
 		return { isLast: stage !== "open", content: structuredClone(content) };
@@ -104,18 +105,29 @@ export class AgentReply {
 	async #write(turn, send) {
 		// Mastra saves a waiting call under its run's ID, so with a posted one, another thread could overwrite that call.
 		const input = { ...this.#post.input, runId: this.saved.run.id };
+		input.resume &&= input.resume.map((entry) => ({ ...entry, interruptId: agentsIDOf(this.#waiting, entry.interruptId) }));
 		const cancelled = this.#waiting.abandoned.map((interruptId) => ({ interruptId, status: "cancelled" }));
 		let end = await this.#call(cancelled.length > 0 ? { ...input, resume: cancelled } : input, turn, send);
 		for (let resume; (resume = await this.#answer(end.outcome?.interrupts, turn));) {
 			end = await this.#call({ ...input, runId: crypto.randomUUID(), resume }, turn, send);
 		}
-		/** @type {Interrupt[]} */
-		const interrupts = end.outcome?.interrupts ?? [];
-		if (this.#hasStarted) this.#waiting = { interrupts, questions: [], abandoned: [] };
-		for (const interrupt of interrupts) this.#waiting.questions.push({ interruptId: interrupt.id, id: this.#tools.board.showInterrupt(interrupt) });
+		if (end.outcome?.interrupts) end = { ...end, outcome: { ...end.outcome, interrupts: this.#giveToUser(end.outcome.interrupts) } };
 		await send(await this.#hide(end));
 		if (end.type === "RUN_ERROR") await send({ type: "error", errorText: end.message });
 		if (end.outcome?.type === "cancelled") await send({ type: "abort" });
+	}
+
+	/** Returns the interrupts as pages get them. @param {Interrupt[]} asked */
+	#giveToUser(asked) {
+		const { questions } = this.#waiting;
+		const interrupts = [];
+		for (const interrupt of asked) {
+			const interruptId = pagesIDOf(this.saved, interrupt.id);
+			questions.push({ interruptId, agentsID: interrupt.id, id: this.#tools.board.showInterrupt(interrupt) });
+			interrupts.push({ ...interrupt, id: interruptId });
+		}
+		this.#waiting = { interrupts, questions, abandoned: [] };
+		return interrupts;
 	}
 
 	/** @param {Interrupt[] | undefined} interrupts @param {Turn} turn @returns {Promise<ResumeEntry[] | undefined>} */
@@ -172,6 +184,10 @@ export class AgentReply {
 		if (type === "TEXT_MESSAGE_START" && (event.role ?? "assistant") === "assistant") {
 			this.#texts.add(id);
 			return send({ type: "text-start", id, event: await this.#hide(event) });
+		}
+		if (type === "SUBAGENT_FINISHED" && event.outcome?.interruptIds) {
+			const interruptIds = event.outcome.interruptIds.map((/** @type {string} */ each) => pagesIDOf(this.saved, each));
+			return send(await this.#hide({ ...event, outcome: { ...event.outcome, interruptIds } }));
 		}
 		if (type === "TEXT_MESSAGE_END" && this.#texts.delete(id)) await send({ type: "text-end", id });
 		if (type === "TOOL_CALL_END" || type === "TOOL_CALL_RESULT") await sleep(0); // the agent must apply it before it is saved

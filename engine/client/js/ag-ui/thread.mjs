@@ -7,15 +7,16 @@ import { cutOff, openCallsOf } from "./unfinished.mjs";
 /** @import { Input } from "./format.mjs" */
 /**
  * @typedef {object} Waiting
- * @property {Interrupt[]} interrupts Those that the owner may answer.
- * @property {{interruptId: string, id: string}[]} questions The events that show them on the board.
+ * @property {Interrupt[]} interrupts Those that the owner may answer, with the IDs that pages know.
+ * @property {{interruptId: string, agentsID: string, id: string}[]} questions The agent's ID for each, and the event that shows it on the board.
  * @property {string[]} abandoned The interrupts that nobody can answer any more. The next run cancels them.
  */
-/** @typedef {Waiting & {messages: Json[], state: unknown}} Content */
+/** @typedef {Waiting & {messages: Json[], state: unknown, usedIDs: string[]}} Content `usedIDs` are those of the first interrupts that pages have got. */
 /** @typedef {{id: string, runId: string, cursor: string, key: string, draft?: Content}} OpenRun The relay knows it by `id`, because the browser chooses `runId`. `draft` is its latest checkpoint. */
 /** @typedef {Content & {owner: string, run?: OpenRun}} Thread While a run is open, the messages and state are those at its start, because readers replay it on top of them. */
 
 export const maxMessages = 10_000;
+export const maxUsedIDs = 1000;
 /** For the JSON of a post, and of a thread's messages. */
 export const maxLength = 32 << 20;
 export const answeredText = "That question is no longer open.";
@@ -31,6 +32,17 @@ export function isThreadID(id) {
 /** Returns the thread as a dead worker has left it. Its agent may have got the answers, so they are used up. @param {Thread} thread @returns {Thread} */
 export function settled({ run, ...thread }) {
 	return run ? { ...thread, messages: cutOff(thread.messages), ...run.draft, interrupts: [] } : thread;
+}
+
+/** An answer names only an ID, so pages never get one twice: a stale tab would answer the later interrupt. @param {Thread & {run: OpenRun}} thread @param {string} id the agent's */
+export function pagesIDOf({ usedIDs, run }, id) {
+	const isNew = usedIDs.length < maxUsedIDs && !usedIDs.includes(id);
+	return isNew ? id : `${run.id}:${id}`;
+}
+
+/** @param {Waiting} waiting @param {string} id an open interrupt's, as pages know it */
+export function agentsIDOf({ questions }, id) {
+	return questions.find(({ interruptId }) => interruptId === id)?.agentsID ?? id;
 }
 
 /** This runs in the database's transaction, so of two tabs that answer at once, one is refused. @param {Thread} thread @param {Input} input */

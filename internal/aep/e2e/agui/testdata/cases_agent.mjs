@@ -136,14 +136,18 @@ async function* reply(input) {
 		return yield* say(runId, [approved ? "Refunded." : "Not refunded."]);
 	}
 	const last = messages.at(-1);
-	const [command, euros] = last.role === "tool" ? [] : last.content.split(" ");
+	const [command, euros, chosenID] = last.role === "tool" ? [] : last.content.split(" ");
 	if (command === "everything") return yield* everything();
 	if (command === "slow") return yield* slow(input);
 	if (command === "snapshot") return yield* snapshot(input);
 	if (command === "zone") return yield call(`${runId}-zone`, "timeZone", "{}");
 	if (command !== "refund") return yield* say(runId, [`re: ${last.content}`]);
-	const id = `${runId}-refund`;
+	const id = chosenID ?? `${runId}-refund`;
 	yield call(id, "refund", `{"euros":${euros}}`);
+	if (chosenID) {
+		yield { type: "SUBAGENT_STARTED", subagentRunId: runId, name: "helper" };
+		yield { type: "SUBAGENT_FINISHED", subagentRunId: runId, outcome: { type: "suspended", interruptIds: [id] } };
+	}
 	return { type: "interrupt", interrupts: [{ id, reason: "tool_call", toolCallId: id, message: `Refund ${euros} euros?`, metadata: { euros: Number(euros) } }] };
 }
 

@@ -121,6 +121,23 @@ export const together = { ...stack.together, ...stack.ofFront, ...inThreads({
 		assert.deepEqual([logOf(id).inputs[1].messages.at(-1).toolCalls[0].function.arguments, logOf(id).refunds], ['{"euros":5}', 1]);
 	},
 
+	async "a stale tab's approval does not count for a later interrupt with the same ID"(id) {
+		const page = plain(one, id);
+		await page.send("refund 5 same");
+		assert.equal(page.pendingInterrupts[0].id, "same");
+		for (const refunds of [1, 2]) {
+			const stale = await plain(two, id).open();
+			await page.approve();
+			await page.send("refund 90 same");
+			await stale.approve();
+			assert.deepEqual([stale.events.at(-1).code, logOf(id).refunds], ["409", refunds]);
+		}
+		const subagent = page.events.findLast((/** @type {any} */ { type }) => type === "SUBAGENT_FINISHED");
+		assert.deepEqual(subagent.outcome.interruptIds, [page.pendingInterrupts[0].id]);
+		await (await plain(two, id).open()).approve();
+		assert.deepEqual([logOf(id).inputs.at(-1).resume[0].interruptId, logOf(id).refunds], ["same", 3]);
+	},
+
 	async "the agent gets its own run's ID, and no command in any spelling"(id) {
 		const page = plain(one, id);
 		const forwardedProps = { command: { resume: true }, Command: { resume: true }, theme: "dark" };
