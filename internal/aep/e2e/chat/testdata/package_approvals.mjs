@@ -376,6 +376,20 @@ export const together = {
 		}
 	},
 
+	async "a new prompt says that an approved call has not run, if it still waited for another"() {
+		const shop = await waitingFor([refund("small", 5), refund("small", 6, "call_1"), refund("small", 7, "call_2")]);
+		const [yes, no] = shop.calls.map(({ approval }) => approval.id);
+		await shop.finish(verdict(yes, true));
+		await shop.finish(verdict(no, false));
+		await shop.finish({ message: user("u2", "never mind") });
+		assert.deepEqual(callsOf(shop.saved[1]).map(({ state, errorText }) => errorText ?? state), [
+			"The call was approved, but has not run, because a new prompt came while another call waited for its approval.",
+			"output-denied",
+			"The call has no result. Its question was not approved.",
+		]);
+		assert.deepEqual([shop.paid, textOf(shop.saved[3])], [[], "Done."]);
+	},
+
 	async "a Stop during the last save is too late, so the tab shows the approval that is saved"() {
 		const shop = new Shop([refund("small", 5)]);
 		const { opened, open } = gate();
