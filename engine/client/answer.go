@@ -60,9 +60,13 @@ func (q *question) answerLocked(command *Command, unique bool) (ack []byte) {
 	if len(encode(answer.Text)) > maxCopyBytes {
 		given["text"] = fmt.Sprintf("%.*s…", cutCopyRunes, answer.Text)
 	}
+	capture := q.Capture
+	if answer.Text != "" || answer.Values != nil {
+		capture = "full" // the asker has vouched only for its own text
+	}
 	by := cmp.Or(command.By, fmt.Sprintf("%.256s", command.Event.Agent))
 	q.session.reactLocked("attention.answered", object{"answer": given, "by": by, "via": "control"},
-		Attributes{"subject": q.id, "capture": q.Capture}.with("run", q.Run), command)
+		Attributes{"subject": q.id, "capture": capture}.with("run", q.Run), command)
 	answer.By = command.By
 	answer, err = answer.among(q.Options, by)
 	q.resolveLocked("answered", command, answer, err)

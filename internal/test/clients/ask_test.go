@@ -294,6 +294,27 @@ func TestAQuestionSaysWhomItIsForOnlyIfAddressed(t *testing.T) {
 	})
 }
 
+// Covers R3366.
+func TestWhatAPersonTypesIsPublishedAtTheLevelFull(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice := team.join("alice", nil)
+		f := func(session string, options object, given, want string) {
+			t.Helper()
+			options["capture"] = "metadata"
+			asking, question := team.ask(alice, session, options)
+			team.dial(machine.people["carol"].Token, session).answer(question, given)
+			asking.result()
+			if answered := team.await(session, "attention.answered"); answered.Capture != want {
+				t.Errorf("want the level %s for %s", want, answered.text)
+			}
+		}
+		f("option", object{}, `{"option":"allow"}`, "metadata")
+		f("text", object{}, `{"option":"deny","text":"call Ann"}`, "full")
+		f("form", object{"fields": []object{{"id": "note", "type": "string"}}}, `{"option":"allow","values":{"note":"call Ann"}}`, "full")
+	})
+}
+
 // R2760
 func TestAQuestionEndsWithItsAsker(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {

@@ -220,7 +220,8 @@ export class Question {
 	apply({ option, text, values }, by, command) {
 		const link = { cause: command.id, sluiceby: by || undefined };
 		const answer = { option: option || undefined, text: excerpt(text) || undefined, values };
-		this.#note("attention.answered", { answer, by: by || String(command.agent).slice(0, 256), via: "control" }, { capture: this.capture, ...link });
+		const capture = text || values ? "full" : this.capture; // the asker has vouched only for its own text
+		this.#note("attention.answered", { answer, by: by || String(command.agent).slice(0, 256), via: "control" }, { capture, ...link });
 		this.#resolve("answered", link);
 		const outcome = outcomeOf(this.data, { option, text, values }, by);
 		if (outcome instanceof SluiceError) return this.fail(outcome);

@@ -78,7 +78,9 @@ class Asking:
             "via": "control",
         }
         order = {"cause": command["id"], "sluiceby": answer.by}
-        self._record("attention.answered", data, capture=self.question.capture, **order)
+        # The asker has vouched only for its own text.
+        capture = "full" if answer.text or answer.values else self.question.capture
+        self._record("attention.answered", data, capture=capture, **order)
         self._resolve("answered", answer, order)
 
     def dismiss(self, why: SluiceError, **order: str) -> None:
