@@ -517,7 +517,7 @@ test-agents: sluice $(NATS) ## run real coding agents offline against the adapte
 
 # Litestream is built once, outside go.mod. The test uses none of its cloud SDKs,
 # so most packages are compiled without optimization to save time.
-LITESTREAM_VERSION := v0.5.18
+LITESTREAM_VERSION := v0.5.22
 LITESTREAM_DIR ?= bench/out/litestream-$(LITESTREAM_VERSION)
 UNOPTIMIZED := github.com google.golang.org cloud.google.com go.opentelemetry.io
 
