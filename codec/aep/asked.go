@@ -127,7 +127,7 @@ func (q *Asked) Check(command []byte, sender string, ceiling Ceiling) (Answer, e
 	if err != nil {
 		return Answer{}, err
 	}
-	isWithheld := q.isAbove(stated) || q.isAbove(ceiling)
+	isWithheld := stated.Hides(q.level) || ceiling.Hides(q.level)
 	if err := q.checkShown(sent.Data.Digests, isWithheld); err != nil {
 		return Answer{}, err
 	}
@@ -172,11 +172,6 @@ func statedCeiling(member []byte) (stated Ceiling, err error) {
 		return stated, fmt.Errorf("data.%s must be none, metadata, redacted or full", MemberCeiling)
 	}
 	return CeilingAt(limit), nil
-}
-
-func (q *Asked) isAbove(ceiling Ceiling) bool {
-	limit, isSet := ceiling.Level()
-	return isSet && limit < q.level
 }
 
 // checkShown fails unless the raw value of MemberDigests shows that the sender has read the

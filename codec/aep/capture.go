@@ -27,6 +27,12 @@ func (c Ceiling) Level() (Level, bool) {
 	return Level(c - 1), true
 }
 
+// Hides reports whether the ceiling is below level l.
+func (c Ceiling) Hides(l Level) bool {
+	limit, isSet := c.Level()
+	return isSet && limit < l
+}
+
 // String returns the wire name of the level, or "" for NoCeiling.
 func (c Ceiling) String() string {
 	if l, ok := c.Level(); ok {

@@ -184,9 +184,8 @@ func (r *Record) respond(g *auth.Grant, command *aep.Event, a Answer) error {
 
 // hides reports whether a ceiling is below a capture level.
 func hides(ceiling aep.Ceiling, capture string) bool {
-	limit, isSet := ceiling.Level()
 	level, _ := aep.ParseLevel(capture)
-	return isSet && limit < level
+	return ceiling.Hides(level)
 }
 
 // reject returns a control.rejected, whose position it takes from the record.

@@ -11,8 +11,8 @@ var approvalTrials = []trial{
 		"codec/aep/asked.go": {
 			{"every digest", "«!slices.Contains(q.digests, d)»", "false"},
 			{"no digests", "«len(digests) > 0»", "true"},
-			{"stated ceiling", "«q.isAbove(stated)»", "q.isAbove(stated) && false"},
-			{"known ceiling", "«q.isAbove(ceiling)»", "false"},
+			{"stated ceiling", "«stated.Hides(q.level)»", "stated.Hides(q.level) && false"},
+			{"known ceiling", "«ceiling.Hides(q.level)»", "false"},
 			{"ceiling at the question's level", "«limit < q.level»", "limit <= q.level"},
 			{"unknown ceiling", "if «!ok» {", "!ok && false"},
 			{"level of the question", "q.level = «e.ContentLevel()»", "q.level"},
