@@ -82,7 +82,8 @@ type Record struct {
 
 	revision uint64
 	era      int64
-	scrubs   bool // this version has lost the texts
+	scrubs   bool  // this version has lost the texts
+	room     int64 // of [Record.answerRoom], if the request's check has parsed the question
 }
 
 // Act is a command that has changed a record.
@@ -144,12 +145,19 @@ func (r *Record) stored(until time.Time) (history.Stored, error) {
 
 // answerRoom returns how much the record may grow by its answer.
 func (r *Record) answerRoom() int64 {
-	const scalarBytes = 32 // a number or a boolean, or a string's quotes, with the separators
-	room := answerRoomBytes
+	if r.room != 0 {
+		return r.room
+	}
 	q, err := r.question()
 	if err != nil { // then it takes no answer
-		return int64(room)
+		return answerRoomBytes
 	}
+	return roomFor(q)
+}
+
+func roomFor(q *aep.Asked) int64 {
+	const scalarBytes = 32 // a number or a boolean, or a string's quotes, with the separators
+	room := answerRoomBytes
 	for _, f := range q.Form {
 		room += len(encode(f.ID)) + scalarBytes
 		if f.Type == "string" {

@@ -98,9 +98,11 @@ func parseCall(fleet string, body []byte, now time.Time) (*call, error) {
 		Asked: storedTime(now), NextSeq: requestedSeq + 1,
 	}
 	r.Expires = r.Asked.Add(cmp.Or(time.Duration(q.TimeoutMS)*time.Millisecond, defaultTimeout))
-	if _, err := r.question(); err != nil {
+	asked, err := r.question()
+	if err != nil {
 		return nil, err
 	}
+	r.room = roomFor(asked)
 	if r.Digest, err = aep.DigestOf(r.Data); err != nil {
 		return nil, err
 	}
