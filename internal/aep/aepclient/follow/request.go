@@ -63,8 +63,11 @@ func fromJSON(positions []aep.Position) []byte {
 // wantsFleets reports whether to ask for fleets even with a token of one. A FleetSink's
 // memory may outlast the token, and the relay refuses that with some filters (R2804).
 func (f *follower) wantsFleets() bool {
+	if f.o.ShowFleet || f.fleetSink == nil {
+		return f.o.ShowFleet
+	}
 	filter, err := aep.ParseFilter([]byte(f.o.Filter))
-	return f.o.ShowFleet || (f.fleetSink != nil && err == nil && !filter.TestsFleet())
+	return err == nil && !filter.TestsFleet()
 }
 
 // query returns the parameters of GET /stream. Positions always go in from,
