@@ -156,7 +156,7 @@ peers: bun nats-peer ## install NATS, Centrifugo and Bun in bin/peers (Bun needs
 		GOBIN='$(abspath $(PEERS))' $(GO) install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO_VERSION) || echo 'could not install Centrifugo'
 
 # .ci/check-js reads this line. The peer's client for Go is in go.mod.
-PEER_CLIENTS_JS := @nats-io/transport-node@3.4.0 @nats-io/jetstream@3.4.0 centrifuge@5.7.4
+PEER_CLIENTS_JS := @nats-io/transport-node@3.5.0 @nats-io/jetstream@3.5.0 centrifuge@5.8.0
 NATS_PY_VERSION := 2.15.0
 
 .PHONY: peer-clients
