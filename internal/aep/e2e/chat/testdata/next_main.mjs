@@ -15,13 +15,24 @@ site.url = `http://127.0.0.1:${port}`;
 // For requests outside the page. Playwright's would abort at the login's 401, which Next.js logs as an error.
 const headers = { authorization: `Basic ${btoa("alice:demo")}` };
 
+/**
+ * Reads the whole response, because Node aborts an unread one when it collects it as garbage.
+ * Next.js logs an uncaught exception for an aborted post that the proxy has refused.
+ * @param {string} url @param {RequestInit} [init]
+ */
+async function statusOf(url, init) {
+	const response = await fetch(url, init);
+	await response.text();
+	return response.status;
+}
+
 /** @param {Chat} chat */
 async function refusals(chat) {
 	say("the routes refuse a stranger, plain text and a bad ID");
-	assert.equal((await fetch(`${site.url}/token`)).status, 401);
-	assert.equal((await fetch(chat.api)).status, 401);
-	assert.equal((await fetch(chat.api, { method: "POST", headers, body: "Hello" })).status, 403);
-	assert.equal((await fetch(`${chat.api}.json`, { headers })).status, 404);
+	assert.equal(await statusOf(`${site.url}/token`), 401);
+	assert.equal(await statusOf(chat.api), 401);
+	assert.equal(await statusOf(chat.api, { method: "POST", headers, body: "Hello" }), 403);
+	assert.equal(await statusOf(`${chat.api}.json`, { headers }), 404);
 }
 
 /** @param {Chat} chat */
@@ -77,7 +88,7 @@ async function deploys(chat, first) {
 /** @param {Chat} chat */
 async function remove(chat) {
 	say("a chat is deleted");
-	assert.equal((await fetch(chat.api, { method: "DELETE", headers })).status, 204);
+	assert.equal(await statusOf(chat.api, { method: "DELETE", headers }), 204);
 	assert.equal(await chat.listed(), undefined);
 	chat.lines = [];
 	await chat.isSaved();
