@@ -8,14 +8,34 @@ const { MarkdownRenderer } = CopilotChatAssistantMessage;
 const Markdown = (props) => <MarkdownRenderer key={props.content} mode="static" {...props} />;
 const messageView = { assistantMessage: { markdownRenderer: Markdown } };
 
+/** @param {{text?: string, resolve: (payload: {approved: boolean}) => unknown}} props */
+function Question({ text, resolve }) {
+	// The second half of a double click must not answer a question that has just appeared.
+	const [isSettling, setSettling] = useState(true);
+	useEffect(() => {
+		const timer = setTimeout(() => setSettling(false), 700);
+		return () => clearTimeout(timer);
+	}, []);
+
+	const [choice, setChoice] = useState("");
+	/** @param {string} label */
+	function choose(label) {
+		setChoice(label);
+		resolve({ approved: label === "Allow" });
+	}
+	return <p className="question">
+		{text}
+		{["Allow", "Deny"].map((label) => <button key={label} disabled={isSettling} aria-pressed={choice === label} onClick={() => choose(label)}>{label}</button>)}
+	</p>;
+}
+
 /** @param {{threadId: string}} props */
 function Chat({ threadId }) {
+	// The run goes on once each interrupt has an answer.
 	useInterrupt({
-		render: ({ interrupt, resolve }) => <p className="question">
-			{interrupt?.message}
-			<button onClick={() => resolve({ approved: true })}>Allow</button>
-			<button onClick={() => resolve({ approved: false })}>Deny</button>
-		</p>,
+		render: ({ interrupts, resolve }) => <>
+			{interrupts.map(({ id, message }) => <Question key={id} text={message} resolve={(payload) => resolve(payload, id)} />)}
+		</>,
 	});
 
 	// CopilotChat connects when it is mounted, so a new key reconnects it. The input box's text must outlive that.

@@ -15,7 +15,7 @@ const threads = new Threads({ url, token, agent: "chat", load, update, publishPr
 
 /** @type {import("@sluice-relay/client/ag-ui").Answerer} */
 const answer = async (interrupts, { ask }) => {
-	if (interrupts.every(({ metadata }) => metadata?.euros <= 100)) return undefined; // the user decides
+	if (interrupts.every(({ metadata }) => typeof metadata?.euros === "number" && metadata.euros <= 100)) return undefined; // the user decides
 	return Promise.all(interrupts.map(async ({ id, message, toolCallId }) => {
 		const { allowed } = await ask(message ?? "Allow?", { from: ["support"], addressed: true, toolCallId });
 		return { interruptId: id, status: "resolved", payload: { approved: allowed } };

@@ -180,6 +180,33 @@ await first.getByRole("alert").getByText("interrupted").waitFor();
 await send(first, "nine");
 await shows(first, "nine", "nine");
 
-assert.deepEqual(payments, ["paid 5 euros to alice", "paid 500 euros to alice"]);
+assert.deepEqual(payments.splice(0), ["paid 5 euros to alice", "paid 500 euros to alice"]);
+
+/** @param {string} question @param {string} name */
+const press = (question, name) => first.locator(".question", { hasText: question }).getByRole("button", { name }).click();
+
+say("the second half of a double click does not answer the next question");
+await send(first, "[[1],[2]]");
+await first.evaluate(() => new MutationObserver((_, observer) => {
+	const next = [...document.querySelectorAll(".question")].find(({ textContent }) => textContent.includes("2 euros?"));
+	next?.querySelector("button")?.click();
+	if (next) observer.disconnect();
+}).observe(document.body, { childList: true, characterData: true, subtree: true }));
+await press("1 euros?", "Allow");
+await press("2 euros?", "Deny");
+await becomes(() => payments, ["1: true", "2: false"]);
+
+say("each of two interrupts at once gets its own answer");
+await send(first, "[[3,4]]");
+await press("4 euros?", "Allow");
+await press("3 euros?", "Deny");
+await becomes(() => payments.slice(2), ["3: false", "4: true"]);
+
+say("an interrupt without an amount goes to staff");
+await send(first, "[[null]]");
+const isForStaff = (/** @type {import("@sluice-relay/client").Event} */ { data }) => String(data?.for) === "support";
+await becomes(async () => (await questions()).some(isForStaff), true);
+assert.equal(await allow(first).count(), 0);
+
 assert.deepEqual(foreign, []);
 say("passed");

@@ -30,6 +30,16 @@ function edit(file, before, after) {
 	fs.writeFileSync(file, text.replace(before, after));
 }
 
+/** For the prompt `[[1,2],[3]]`, the agent asks for 1 and 2 euros at once, and then for 3. It prints each answer. */
+const askInRounds = `if (text.startsWith("[")) {
+	for (const { interruptId, payload } of resume ?? []) console.log(interruptId + ": " + payload.approved);
+	const rounds = JSON.parse(text);
+	const next = rounds[rounds.findIndex(([euros]) => String(euros) === answer?.interruptId) + 1];
+	const interrupts = next?.map((euros) => ({ id: String(euros), reason: "confirmation", message: euros + " euros?", metadata: { euros } }));
+	yield { type: EventType.RUN_FINISHED, threadId, runId, outcome: interrupts && { type: "interrupt", interrupts } };
+	return;
+}`;
+
 export function install() {
 	const client = "app/node_modules/@sluice-relay/client";
 	fs.cpSync(`${options.root}/docs/examples/ag-ui`, "app", { recursive: true });
@@ -37,6 +47,7 @@ export function install() {
 	execSync(`"${options.root}/.ci/packaging/npm" 0.0.0 . && tar -xzf sluice-relay-client-0.0.0.tgz --strip-components=1 -C ${client}`);
 	fs.writeFileSync("app/server.token", `${options.server}\n`);
 	edit("app/stand-ins.mjs", "await sleep(50);", 'do await sleep(50); while (delta === " HOLD" && process.getBuiltinModule("fs").existsSync("hold"));');
+	edit("app/stand-ins.mjs", "if (answer) {", `${askInRounds} if (answer) {`);
 	edit("app/server.mjs", "new Threads({", "new Threads({ interruptAfter: 12_000,");
 	edit("app/server.mjs", 'process.once("SIGTERM"', 'process.once("disconnect", () => process.exit());\nprocess.once("SIGTERM"');
 	say("bundling"); // no timer runs meanwhile
