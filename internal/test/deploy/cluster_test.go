@@ -6,9 +6,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aep"
+	"github.com/sluice-relay/sluice/internal/aep/board"
+	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/testrig/natstest"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
@@ -71,7 +77,7 @@ func TestProxySpreadsOnlyAEPOverNodes(t *testing.T) {
 	f, nodes := startNodes(t)
 	for path, want := range map[string]int{
 		"/events": 200, "/connections": 200, "/sessions": 200, "/sessions/events": 400, "/.well-known/aep": 200, "/socket": 426,
-		"/usage": 200, "/openapi.json": 200, "/client.mjs": 200, "/board/main.mjs": 200, "/v1/traces": 405,
+		"/usage": 200, "/questions": 400, "/openapi.json": 200, "/client.mjs": 200, "/board/main.mjs": 200, "/v1/traces": 405,
 		"/health": 200, "/xrpc/_health": 200, "/aep": 426,
 	} {
 		if r := request(t, f.front, "GET", path, tokenHeader); r.Status != want {
@@ -82,6 +88,26 @@ func TestProxySpreadsOnlyAEPOverNodes(t *testing.T) {
 		f.live()
 		return nodes[0].subscribers() > 0 && nodes[1].subscribers() > 0 && nodes[2].subscribers() > 0
 	})
+}
+
+// A path that the file leaves out gets 404 from the relay of the other surfaces.
+func TestProxyListsExactlyTheNodesRoutes(t *testing.T) {
+	t.Parallel()
+	var listed, routes []string
+	conditions := regexp.MustCompile(`use_backend nodes if \{ path ([^}]+)\}`)
+	for _, match := range conditions.FindAllStringSubmatch(readDeploy(t, "haproxy.cfg"), -1) {
+		listed = append(listed, strings.Fields(match[1])...)
+	}
+	for _, route := range slices.Concat(config.OwnRoutes, new(aep.Module).Routes()) {
+		if route.Path != surface.Rest && route.Path != board.Route { // the board's files match by a prefix
+			routes = append(routes, route.Path)
+		}
+	}
+	slices.Sort(listed)
+	slices.Sort(routes)
+	if !slices.Equal(listed, routes) {
+		t.Errorf("haproxy.cfg sends the nodes\n%v, but their routes are\n%v", listed, routes)
+	}
 }
 
 // Covers R808, R811, R820, R2620.
