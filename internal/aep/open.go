@@ -193,6 +193,8 @@ func (r *running) Ready() error {
 // Stop implements surface.Surface.
 func (r *running) Stop(phase surface.Phase) error {
 	switch phase {
+	case surface.StopWaiting:
+		r.StopWaiting()
 	case surface.SealRequests:
 		r.SealRequests()
 	case surface.Seal:

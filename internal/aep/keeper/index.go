@@ -232,7 +232,7 @@ func (k *Keeper) Await(result Result, wake func()) error {
 	return nil
 }
 
-// EndWaits wakes all waiting requests. Call it when the store has been shut.
+// EndWaits wakes all waiting requests. Further ones can wait until the store is shut.
 func (k *Keeper) EndWaits() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
