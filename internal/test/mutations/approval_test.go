@@ -8,12 +8,12 @@ const looseUnmarshal = "looseUnmarshal"
 // package approval. Those of the board need Node.
 var approvalTrials = []trial{
 	{"codec/aep", "^Test(Asked|Wording)", map[string][]mutation{
+		"codec/aep/capture.go": {{"ceiling at the question's level", "isSet && «limit < l»\n", "limit <= l"}},
 		"codec/aep/asked.go": {
 			{"every digest", "«!slices.Contains(q.digests, d)»", "false"},
 			{"no digests", "«len(digests) > 0»", "true"},
 			{"stated ceiling", "«stated.Hides(q.level)»", "stated.Hides(q.level) && false"},
 			{"known ceiling", "«ceiling.Hides(q.level)»", "false"},
-			{"ceiling at the question's level", "«limit < q.level»", "limit <= q.level"},
 			{"unknown ceiling", "if «!ok» {", "!ok && false"},
 			{"level of the question", "q.level = «e.ContentLevel()»", "q.level"},
 			{"Allow with a text", "«a.Option == optionAllow» ||", "false"},
