@@ -14,6 +14,7 @@ import (
 
 const (
 	exclusive       = `,"sluiceexclusive":true`
+	unowned         = `,"sluiceunowned":true`
 	isExclusive     = "the session is exclusive"
 	beganWithoutIt  = "began without it"
 	stillBelongsAnn = `belongs to \"ann\"`
@@ -86,7 +87,6 @@ func TestHolderAloneUsesItsSession(t *testing.T) {
 
 // Covers R4970.
 func TestHolderMayWaiveTheOwner(t *testing.T) {
-	const unowned = `,"sluiceunowned":true`
 	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
 		r.LoadPeople(true)
 		asker := r.JoinAs("ann-agent")
@@ -110,6 +110,26 @@ func TestHolderMayWaiveTheOwner(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A request with the same grant may begin the session anew and ask for no owner. The
+// waiting socket does not check who answers, so the relay still does.
+//
+// Covers R2525, R4970.
+func TestHolderWaivesTheOwnerOnlyForTheSocketThatAsks(t *testing.T) {
+	aeptest.WithEitherStore(t, func(t *testing.T, r *aeptest.Rig) {
+		r.LoadPeople(true)
+		agent := r.JoinAs("ann-agent")
+		settledAnswers(r, agent, exclusiveQuestion)
+		deleteFromBlue(r)
+		r.StartPost("ann-agent", aeptest.Typed(1, "run.started", exclusive+unowned)).WantSoon(" 202 ")
+		r.Settle()
+		wantOwner(r, "s", "")
+		wantResumeRefused(r, "bob", stillBelongsAnn)
+
+		settledAnswers(r, agent, aeptest.Typed(2, "attention.requested", exclusive+unowned))
+		wantResumed(r, "bob", agent)
+	})
 }
 
 // Covers R2525, R4970.
