@@ -170,7 +170,7 @@ var approvalTrials = []trial{
 			{"ceiling that the board states", "«question.ceiling»", "undefined"},
 		},
 	}},
-	{"internal/adapter/e2e/approval", "^Test(BoardOffers|AllowApproves)", map[string][]mutation{
+	{"internal/adapter/e2e/approval", "^Test(Board|AllowApproves)", map[string][]mutation{
 		"internal/aep/board/assets/questions.mjs": {
 			{"conflict of a new card", ", «row.conflicts?.includes(event.id)»]", "false"},
 			{"conflict of a shown card", "«row?.conflicts?.includes(question.event.id)»", "false"},

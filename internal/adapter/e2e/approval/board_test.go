@@ -130,3 +130,21 @@ func TestBoardOffersOnlyDenyInAConflict(t *testing.T) {
 		}
 	}
 }
+
+// R2504: the digest alone refuses this answer too, but as one to a forged text.
+func TestBoardStatesTheCeilingThatHidesAText(t *testing.T) {
+	p := openPage(t)
+	w := newWorld(t, rand.New(rand.NewPCG(quickSeed, 1)), setup{})
+	w.page = p
+
+	r := w.ask(byAsk, "metadata", onBoard)
+	a := r.tap(allow)
+	if r.end(a) == allow || !strings.Contains(a.result, aep.ReasonTextWithheld) {
+		r.fail("Allow is not rejected as %s", aep.ReasonTextWithheld)
+	}
+
+	r = w.ask(byAsk, "full", onBoard)
+	if r.end(r.tap(allow)) != allow {
+		r.fail("Allow has no effect")
+	}
+}
