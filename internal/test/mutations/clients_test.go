@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -111,11 +112,15 @@ func checkClients(t *testing.T) {
 	}
 }
 
-// copyClients returns a module with only the clients and their drivers.
+// copyClients returns a module with only the clients, their drivers and what those import.
 func copyClients(t *testing.T) string {
 	tree := t.TempDir()
-	for _, dir := range []string{goClient, "codec/digest", clientSuite + "/drivers"} {
-		check(t, os.CopyFS(filepath.Join(tree, dir), os.DirFS(filepath.Join(root, dir))))
+	dirs := append(packagesOfGoDriver(t), goClient, clientSuite+"/drivers")
+	slices.Sort(dirs) // a directory comes before those in it
+	for _, dir := range dirs {
+		if _, err := os.Stat(filepath.Join(tree, dir)); err != nil {
+			check(t, os.CopyFS(filepath.Join(tree, dir), os.DirFS(filepath.Join(root, dir))))
+		}
 	}
 	for _, file := range []string{"go.mod", "go.sum"} {
 		text, err := os.ReadFile(filepath.Join(root, file))
@@ -123,4 +128,18 @@ func copyClients(t *testing.T) string {
 		check(t, os.WriteFile(filepath.Join(tree, file), text, 0o600))
 	}
 	return tree
+}
+
+// packagesOfGoDriver returns the directories of this module that the Go driver is built from.
+func packagesOfGoDriver(t *testing.T) []string {
+	const format = "{{if and .Module .Module.Main}}{{slice .ImportPath (len .Module.Path)}}{{end}}"
+	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", format, filepath.Join(root, clientSuite, "drivers/go"))
+	list.Stderr = t.Output()
+	out, err := list.Output()
+	check(t, err)
+	var dirs []string
+	for dir := range strings.FieldsSeq(string(out)) {
+		dirs = append(dirs, strings.TrimPrefix(dir, "/"))
+	}
+	return dirs
 }
