@@ -352,7 +352,7 @@ async function resultGoesWithTheAccess() {
 	await disconnect();
 	const route = await held;
 	await changeOperator();
-	const answered = page.waitForEvent("requestfinished", (request) => request.method() === "POST");
+	const answered = page.waitForResponse((response) => response.request().method() === "POST");
 	await route.continue();
 	await answered;
 	await nextPoll();
