@@ -12,7 +12,7 @@ const replied = "x.sluice.message.replied";
 async function openBehindProxy(fragment, status = 0) {
 	const profile = await newProfile({ width: 390 });
 	const proxy = {
-		status, retryAfter: "0", isDown: false, cut: async () => {},
+		status, retryAfter: "0", isDown: false, isSubscribed: false, cut: async () => {},
 		/** @type {string[]} */
 		refused: [],
 	};
@@ -23,7 +23,12 @@ async function openBehindProxy(fragment, status = 0) {
 	});
 	await profile.routeWebSocket(/socket/, (socket) => {
 		proxy.cut = () => socket.close();
-		return proxy.isDown ? socket.close() : void socket.connectToServer();
+		if (proxy.isDown) return socket.close();
+		socket.connectToServer().onMessage((message) => {
+			socket.send(message);
+			const { type, id } = JSON.parse(String(message));
+			if (type === "subscribed" && id === "session") proxy.isSubscribed = true;
+		});
 	});
 	const page = await openTab(`token=secret-blue${fragment}`, profile);
 	await awaitConnection(page, "live");
@@ -59,8 +64,9 @@ export async function aHoleIsMarkedAndFilled() {
 		await awaitConnection(page, "lost");
 		meanwhile();
 		await agent.flush();
-		proxy.isDown = false;
-		await mark.waitFor();
+		Object.assign(proxy, { isDown: false, isSubscribed: false });
+		await until(() => proxy.isSubscribed); // a slow read from before the cut shows the mark sooner
+		await awaitText(mark, `status ${status}`);
 	}
 
 	await reconnect(503, () => say("I have dropped the table."));
