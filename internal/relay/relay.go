@@ -76,8 +76,9 @@ type Relay struct {
 	hurryOnce sync.Once
 
 	// served is closed when the server stops, after serveErr is set.
-	served   chan struct{}
-	serveErr error
+	served    chan struct{}
+	acmeEnded chan struct{} // nil unless ACME has been started
+	serveErr  error
 
 	stop    sync.Once
 	stopErr error
@@ -213,7 +214,11 @@ func (r *Relay) Start() (err error) {
 	go r.watchErasures()
 	go r.watchUnusedFiles()
 	if r.layers.acme != nil {
-		go r.untilStopped(r.layers.acme.Run)
+		r.acmeEnded = make(chan struct{})
+		go r.untilStopped(func(ctx context.Context) {
+			defer close(r.acmeEnded)
+			r.layers.acme.Run(ctx)
+		})
 	}
 	if r.files.Watching() {
 		go r.watchFiles()

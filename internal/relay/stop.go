@@ -104,6 +104,12 @@ func (r *Relay) release() error {
 	if r.admin != nil {
 		err = errors.Join(err, r.admin.Close(ctx))
 	}
+	if r.acmeEnded != nil { // it may still be writing to the data directory
+		select {
+		case <-r.acmeEnded:
+		case <-ctx.Done():
+		}
+	}
 	return err
 }
 
