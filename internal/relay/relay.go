@@ -76,9 +76,10 @@ type Relay struct {
 	hurryOnce sync.Once
 
 	// served is closed when the server stops, after serveErr is set.
-	served    chan struct{}
+	served   chan struct{}
+	serveErr error
+
 	acmeEnded chan struct{} // nil unless ACME has been started
-	serveErr  error
 
 	stop    sync.Once
 	stopErr error

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
@@ -170,6 +171,41 @@ func TestSilentAuthorityBlocksNoHandshake(t *testing.T) {
 	}
 	if log := r.Log.String(); strings.Contains(log, "cannot obtain") {
 		t.Errorf("the handshakes waited for the order to fail:\n%s", log)
+	}
+}
+
+// writerFunc is an io.Writer that passes its text to a function.
+type writerFunc func(text string)
+
+func (f writerFunc) Write(p []byte) (int, error) {
+	f(string(p))
+	return len(p), nil
+}
+
+// An attempt stores its state as it ends. A slow log stands for a slow disk.
+// Covers R967.
+func TestShutdownWaitsForAnAttemptThatIsEnding(t *testing.T) {
+	var r *relay.Relay
+	failing, ended := make(chan struct{}), make(chan struct{})
+	log := writerFunc(func(line string) {
+		if strings.Contains(line, "cannot obtain") {
+			close(failing)
+			<-r.Failed() // the server has stopped
+			time.Sleep(100 * time.Millisecond)
+			close(ended)
+		}
+	})
+	cfg := fixture.Config(t, environment("SLUICE_DOMAIN=a.sluice.test", "SLUICE_ACME_DIRECTORY=https://"+relaytest.RefusingAddr(t),
+		"SLUICE_TLS_PORT=0", "AEP_TOKEN="+fixture.Token))
+	r, err := relay.New(cfg, slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})), "test")
+	fixture.NoError(t, err)
+	fixture.NoError(t, r.Start())
+	<-failing
+	fixture.NoError(t, r.Shutdown(t.Context()))
+	select {
+	case <-ended:
+	default:
+		t.Error("the shutdown has returned before the attempt")
 	}
 }
 
