@@ -3,6 +3,7 @@
 package load
 
 import (
+	"bytes"
 	"reflect"
 	"regexp"
 	"testing"
@@ -15,11 +16,11 @@ func fuzzCuts(t *testing.T, k Kind, p parser, stream []byte, cut uint16) {
 	if got := feed(k, p, stream[:i], stream[i:]); !reflect.DeepEqual(got, whole) {
 		t.Fatalf("cut at %d: %+v, whole: %+v", i, got, whole)
 	}
-	bytes := make([][]byte, len(stream))
+	pieces := make([][]byte, len(stream))
 	for i := range stream {
-		bytes[i] = stream[i : i+1]
+		pieces[i] = stream[i : i+1]
 	}
-	if got := feed(k, p, bytes...); !reflect.DeepEqual(got, whole) {
+	if got := feed(k, p, pieces...); !reflect.DeepEqual(got, whole) {
 		t.Fatalf("byte by byte: %+v, whole: %+v", got, whole)
 	}
 }
@@ -50,12 +51,15 @@ func FuzzSSEParser(f *testing.F) {
 
 var anyDigit = regexp.MustCompile(`[0-9]`)
 
-// misleadsTheFastPath reports whether two chunks of one length differ in more than their digits.
-// [parser.chunk] may take the second for one event without reading it, unless it is cut.
+// misleadsTheFastPath reports whether two chunks of one length look like events, but differ
+// in more than their digits. [parser.chunk] may take the second for one event without reading it.
 func misleadsTheFastPath(stream []byte) bool {
 	layouts := map[int]string{}
 	for i := range stream {
 		body, _ := wholeChunk(stream[i:])
+		if !bytes.HasSuffix(body, []byte("\n\n")) || !bytes.Contains(body, []byte("bench-")) {
+			continue
+		}
 		layout := anyDigit.ReplaceAllString(string(body), "0")
 		if earlier, ok := layouts[len(body)]; ok && earlier != layout {
 			return true
