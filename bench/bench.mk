@@ -139,8 +139,9 @@ bench-ahead: build
 APPROVALS_FLAGS ?=
 
 .PHONY: bench-approvals
-bench-approvals: $(NATS) ## measure kept questions with a file, with NATS and through each client (writes a million records to each)
-	$(WITH_NATS) $(WITH_RUNTIMES) $(GO) test -run '^$$' -bench . -benchtime 2s -timeout 30m ./internal/aep/e2e/keptfaults $(APPROVALS_FLAGS)
+bench-approvals: build $(NATS) ## measure kept questions with a file, with NATS and through each client (writes a million records to each)
+	$(WITH_NATS) SLUICE_BIN='$(CURDIR)/bin/sluice' $(WITH_RUNTIMES) \
+		$(GO) test -run '^$$' -bench . -benchtime 2s -timeout 30m ./internal/aep/e2e/keptfaults $(APPROVALS_FLAGS)
 
 .PHONY: bench-grants
 bench-grants:

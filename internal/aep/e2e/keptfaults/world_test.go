@@ -25,6 +25,9 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "the worker ends:", runChild())
 		os.Exit(1)
 	}
+	if current = os.Getenv("SLUICE_BIN"); current != "" { // the optimized build, for the benchmarks
+		os.Exit(m.Run())
+	}
 	os.Exit(testrelay.MainWithProgram(m, &current))
 }
 
