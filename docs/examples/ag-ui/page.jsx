@@ -25,7 +25,7 @@ function Question({ text, resolve }) {
 	}
 	return <p className="question">
 		{text}
-		{["Allow", "Deny"].map((label) => <button key={label} disabled={isSettling} aria-pressed={choice === label} onClick={() => choose(label)}>{label}</button>)}
+		{["Allow", "Deny"].map((label) => <button key={label} disabled={isSettling || choice !== ""} aria-pressed={choice === label} onClick={() => choose(label)}>{label}</button>)}
 	</p>;
 }
 
