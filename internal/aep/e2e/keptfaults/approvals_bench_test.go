@@ -32,7 +32,7 @@ func withEachWorker(b *testing.B, run func(*testing.B, *node, batch)) {
 			{"wire", wireWorker},
 			{"go", goWorker},
 			{"node", scriptWorker("node", "testdata/worker.mjs")},
-			{"python", scriptWorker("python3", "-B", "testdata/worker.py")},
+			{"python", pythonWorker},
 		} {
 			b.Run(worker.name, func(b *testing.B) {
 				n := newWorld(b).join(current)
@@ -73,6 +73,13 @@ func goWorker(n *node) batch {
 		answer, err := session.Ask(n.tb.Context(), client.Question{Prompt: "Refund " + key + "?", Key: key})
 		return answer.Allowed, err
 	})
+}
+
+func pythonWorker(n *node) batch {
+	if exec.Command("python3", "-c", "import websockets.asyncio").Run() != nil {
+		n.tb.Skip(`needs python3 with websockets, which "make bench-approvals" installs`)
+	}
+	return scriptWorker("python3", "-B", "testdata/worker.py")(n)
 }
 
 func scriptWorker(program string, args ...string) func(*node) batch {
