@@ -199,6 +199,7 @@ await becomes(() => payments, ["1: true", "2: false"]);
 say("each of two interrupts at once gets its own answer");
 await send(first, "[[3,4]]");
 await press("4 euros?", "Allow");
+assert.equal(await first.locator(".question", { hasText: "4 euros?" }).locator("button:enabled").count(), 0, "an answered question takes a second choice");
 await press("3 euros?", "Deny");
 await becomes(() => payments.slice(2), ["3: false", "4: true"]);
 
