@@ -31,15 +31,17 @@ function Question({ text, resolve }) {
 
 /** @param {{threadId: string}} props */
 function Chat({ threadId }) {
-	// The run goes on once each interrupt has an answer.
+	// The run goes on once each interrupt has an answer. CopilotKit forgets the answers when a run starts or is replayed.
+	const { agent } = useAgent();
+	const [runs, setRuns] = useState(0);
+	useEffect(() => agent.subscribe({ onRunStartedEvent: () => setRuns((old) => old + 1) }).unsubscribe, [agent]);
 	useInterrupt({
 		render: ({ interrupts, resolve }) => <>
-			{interrupts.map(({ id, message }) => <Question key={id} text={message} resolve={(payload) => resolve(payload, id)} />)}
+			{interrupts.map(({ id, message }) => <Question key={`${runs} ${id}`} text={message} resolve={(payload) => resolve(payload, id)} />)}
 		</>,
 	});
 
 	// CopilotChat connects when it is mounted, so a new key reconnects it. The input box's text must outlive that.
-	const { agent } = useAgent();
 	const [key, setKey] = useState(0);
 	const [isBehind, setBehind] = useState(false);
 	const [draft, setDraft] = useState("");

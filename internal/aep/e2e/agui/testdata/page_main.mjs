@@ -203,6 +203,22 @@ assert.equal(await first.locator(".question", { hasText: "4 euros?" }).locator("
 await press("3 euros?", "Deny");
 await becomes(() => payments.slice(2), ["3: false", "4: true"]);
 
+say("a reconnect forgets the first of two answers, and asks for both again");
+await send(first, "[[5,6]]");
+await allow(first).first().waitFor();
+/** @type {import("playwright-core").Route[]} */
+const heldConnects = [];
+await first.route(/connect$/, (route) => void heldConnects.push(route), { times: 1 });
+site.isDown = true;
+await send(first, "lost");
+await becomes(() => heldConnects.length, 1);
+site.isDown = false;
+await press("5 euros?", "Allow");
+await heldConnects[0].continue();
+await press("5 euros?", "Deny");
+await press("6 euros?", "Allow");
+await becomes(() => payments.slice(4), ["5: false", "6: true"]);
+
 say("an interrupt without an amount goes to staff");
 await send(first, "[[null]]");
 const isForStaff = (/** @type {import("@sluice-relay/client").Event} */ { data }) => String(data?.for) === "support";
