@@ -106,7 +106,7 @@ func (found tally) check(t *totals) error {
 	if missing := int64(t.last-t.latestDrop()) - found.rows; missing != 0 {
 		return fmt.Errorf("%w: it lacks %d of its batches", ErrUnreadable, missing)
 	}
-	if t.holed && found.bytes < t.bytes {
+	if t.latestDrop() > t.trimmed && found.bytes < t.bytes {
 		return fmt.Errorf("%w: it lacks %d bytes of its batches", ErrUnreadable, t.bytes-found.bytes)
 	}
 	return nil

@@ -25,11 +25,11 @@
 //   - HISTORYSTORE-3: a deletion is recorded in its marker's transaction, and
 //     stays recorded until its events are in neither the file nor the WAL.
 //   - HISTORYSTORE-4: no append succeeds once the file was removed or replaced.
-//   - HISTORYSTORE-5: a file with a hole has version 2. No row goes from the middle
-//     while a row without a holder is left, nor a marker whose session is not erased yet.
+//   - HISTORYSTORE-5: every commit leaves the file in its latest format (raise.go). No row goes
+//     from the middle while a row without a holder is left, nor a marker whose session is not erased yet.
 //   - HISTORYSTORE-6: while saves succeed, neither an append nor retention drops a row
 //     above the checkpoint's mark (guard.go), and the mark never goes back.
-//   - HISTORYSTORE-7: a file with an erasure has version 3. From the marker's commit on, no
+//   - HISTORYSTORE-7: from the commit of an erasure's marker on, no
 //     earlier item of its fleet is returned or saved (erasures.go).
 //   - HISTORYSTORE-8: after the disk has lost commits, nothing is stored until the marker of
 //     that loss is synced (loss.go).

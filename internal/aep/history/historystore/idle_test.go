@@ -40,7 +40,7 @@ func TestPollerWakesTheFollowerOnlyForOtherRelays(t *testing.T) {
 			wantErr(t, add(other, event("s", 100)), nil)
 			expect("after another relay's commit", 50*time.Millisecond, true)
 		}
-		wantErr(t, other.db.Writer.Exec("UPDATE totals SET last = 1"), nil)
+		wantErr(t, other.db.Writer.Exec("UPDATE totals SET last = 1, shares = NULL"), nil)
 		expect("after the log has gone back", 50*time.Millisecond, true)
 	})
 }

@@ -74,6 +74,7 @@ type Log struct {
 	// Guarded by writing, as is the write side of db.
 	writing    chanlock.Mutex
 	closed     bool
+	isRaised   bool
 	attempt    attempt
 	committed  committedTotals
 	loss       loss
@@ -107,7 +108,7 @@ func Open(cfg Config) (*Log, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.readMark()
-	_ = l.asWriter(ctx, func() error { return nil }) // marks a loss; every later write tries again
+	l.tryRaise(ctx) // also marks a loss; every later write tries again
 	_ = l.retain(ctx)                                // before the recovery; upkeep retries and logs a failure
 	_ = (&forgetter{log: l}).run(ctx)                // likewise
 	l.room.Store(l.db.Room())
@@ -131,6 +132,9 @@ func (l *Log) openFile() (err error) {
 	}
 	l.db, err = sqldb.OpenDB(o, func(db *sqldb.DB) (err error) {
 		if l.boot, err = prepare(db); err != nil {
+			return err
+		}
+		if l.isRaised, err = isRaised(db.Writer); err != nil {
 			return err
 		}
 		return l.findLoss()

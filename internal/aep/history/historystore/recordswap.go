@@ -140,10 +140,7 @@ func (r *records) apply(c *sqldb.Conn, t *totals, swaps []*swap) error {
 	if len(swaps) == 0 {
 		return nil
 	}
-	revision, hasTables, err := schema.Number(c, recordsToKey)
-	if err == nil && !hasTables {
-		err = errors.Join(migrateTo(c, erasuresVersion), c.Script(createQuestions))
-	}
+	revision, _, err := schema.Number(c, recordsToKey)
 	if err != nil {
 		return err
 	}

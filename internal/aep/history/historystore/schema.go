@@ -1,7 +1,6 @@
 package historystore
 
 import (
-	"crypto/rand"
 	"database/sql"
 	"encoding/binary"
 	"errors"
@@ -22,9 +21,8 @@ const damageAdvice = "restore it from a backup, or move it away with its -wal an
 // In batches, the columns that retention reads precede the one that spills to
 // overflow pages. bytes is the unpacked size, stored_at is in Unix milliseconds.
 //
-// A file gets version 2 when the first row is trimmed from its middle. Version 1 has no such
-// holes, and a relay checks the version only when it starts. So a trigger makes the appends
-// and trims fail of a running relay that knows only version 1.
+// Version 2 lets rows be trimmed from the middle. A relay checks the version only when it starts,
+// so a trigger makes the writes fail of a running one that knows only version 1.
 var schema = sqldb.Schema{Meta: "history_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
 CREATE TABLE history_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE totals (
@@ -50,20 +48,6 @@ END;
 `, `
 CREATE TABLE erasures (batch INTEGER PRIMARY KEY, fleet TEXT NOT NULL UNIQUE, millis INTEGER NOT NULL);
 `}}
-
-// A file gets a version only when it needs it.
-const (
-	firstVersion = iota + 1
-	holesVersion
-	erasuresVersion
-)
-
-// migrateTo raises the file's version, within a transaction.
-func migrateTo(c *sqldb.Conn, version int) error {
-	upTo := schema
-	upTo.Scripts = schema.Scripts[:version]
-	return upTo.MigrateInside(c)
-}
 
 // prepare creates or checks the tables, and returns the log's boot id.
 func prepare(db *sqldb.DB) (boot string, err error) {
@@ -99,21 +83,6 @@ func checkVersion(version int) error {
 		return fmt.Errorf("%w: version %d, known %d", sqldb.ErrNewerSchema, version, len(schema.Scripts))
 	}
 	return nil
-}
-
-// create makes what a file of version 1 lacks. Another relay may have been first.
-func create(c *sqldb.Conn) error {
-	_, err := c.Transaction(func(c *sqldb.Conn) error {
-		version, err := schema.Version(c)
-		if err == nil && version == 0 {
-			err = migrateTo(c, firstVersion)
-		}
-		if err != nil {
-			return err
-		}
-		return errors.Join(c.Exec("INSERT OR IGNORE INTO totals (id, boot, trimmed, last, bytes) VALUES (1, ?, 0, 0, 0)", rand.Text()), addShares(c))
-	})
-	return err
 }
 
 // extent says that the rows are between trimmed+1 and last, and their unpacked size.

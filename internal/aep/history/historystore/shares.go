@@ -45,7 +45,7 @@ type shares struct {
 	unknown uint64 // see history.Drops
 	spared  uint64 // the first row of the last commit, which followers may not have read yet
 	stale   bool   // rows changed without the shares, so the holders' sizes may be too high
-	holed   bool   // the file has version 2 or later
+	holed   bool   // set by raise; without it, 1.13 would try to lower the version to 2
 }
 
 type holder struct {

@@ -11,7 +11,7 @@ import (
 
 // Items of the kind ItemTotals have a table of their own, apart from the outlines (ItemUsage) in
 // the checkpoint's table. Like that table, it is no part of the schema's
-// version, and has a rowid so that its pages are scrubbed. The first such item creates it.
+// version, and has a rowid so that its pages are scrubbed.
 const createTotals = `
 CREATE TABLE IF NOT EXISTS usage_totals (fleet TEXT NOT NULL, name TEXT NOT NULL, data BLOB NOT NULL);
 CREATE UNIQUE INDEX IF NOT EXISTS usage_totals_keys ON usage_totals (fleet, name);
@@ -105,17 +105,8 @@ func isMissingTable(err error) bool {
 }
 
 func putTotals(c *sqldb.Conn, it history.Item) error {
-	put := func() error {
-		if it.Data == nil {
-			return c.Exec("DELETE FROM usage_totals WHERE fleet = ? AND name = ?", it.Fleet, it.Name)
-		}
-		return c.Exec("INSERT OR REPLACE INTO usage_totals VALUES (?, ?, ?)", it.Fleet, it.Name, it.Data)
+	if it.Data == nil {
+		return c.Exec("DELETE FROM usage_totals WHERE fleet = ? AND name = ?", it.Fleet, it.Name)
 	}
-	if err := put(); !isMissingTable(err) {
-		return err
-	}
-	if err := c.Script(createTotals); err != nil {
-		return err
-	}
-	return put()
+	return c.Exec("INSERT OR REPLACE INTO usage_totals VALUES (?, ?, ?)", it.Fleet, it.Name, it.Data)
 }

@@ -171,13 +171,7 @@ func (l *Log) drop(c *sqldb.Conn, t *totals, rows []oldRow, forShare bool) error
 	if err == nil {
 		err = c.Row("SELECT coalesce(min(number) - 1, ?) FROM batches", []any{last}, &t.trimmed)
 	}
-	if err != nil || t.holed || last <= t.trimmed {
-		return err
-	}
-	t.holed = true
-	// This is the first hole in the middle of the log. In format version 1 that is
-	// damage, so the same transaction raises the file's format version (R1816).
-	return migrateTo(c, holesVersion)
+	return err
 }
 
 // noteDrop records who loses a row. It unpacks a row without a holder to find that out.

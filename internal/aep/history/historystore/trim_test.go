@@ -44,11 +44,10 @@ func limited(t *testing.T, cfg Config, maxBytes int64) *Log {
 	return l
 }
 
-func wantFile(t *testing.T, l *Log, sessions string, version int) {
+func wantFile(t *testing.T, l *Log, sessions string) {
 	t.Helper()
-	got, err := schema.Version(l.db.Writer)
-	if held := export(t, l.cfg.Path); held != sessions || got != version || err != nil {
-		t.Fatalf("the file has %q and version %d (%v), want %q and %d", held, got, err, sessions, version)
+	if held := export(t, l.cfg.Path); held != sessions {
+		t.Fatalf("the file has %q, want %q", held, sessions)
 	}
 }
 
@@ -59,11 +58,11 @@ func TestTheFleetThatHoldsMostIsTrimmed(t *testing.T) {
 	cfg.Squeezed = func(fleet string) { squeezed += fleet }
 	l := limited(t, cfg, 6000)
 	write(t, l, "gggggggg")
-	wantFile(t, l, "gggggg", 1)
+	wantFile(t, l, "gggggg")
 	write(t, l, "bbgggg")
-	wantFile(t, l, "bbgggg", 1)
+	wantFile(t, l, "bbgggg")
 	write(t, l, "gg")
-	wantFile(t, l, "bbgggg", 2)
+	wantFile(t, l, "bbgggg")
 	if squeezed != "gggggggg" {
 		t.Errorf("squeezed %q", squeezed)
 	}
@@ -75,12 +74,12 @@ func TestTheFleetThatHoldsMostIsTrimmed(t *testing.T) {
 	wantErr(t, l.Close(), nil)
 	l = limited(t, cfg, 6000)
 	write(t, l, "rr")
-	wantFile(t, l, "bbggrr", 2)
+	wantFile(t, l, "bbggrr")
 	commit(t, l, batchOf("g", 20_000)) // nobody else pays while it is spared
 	wantErr(t, l.retain(t.Context()), nil)
-	wantFile(t, l, "bbrrg", 2)
+	wantFile(t, l, "bbrrg")
 	write(t, l, "b")
-	wantFile(t, l, "bbrrb", 2)
+	wantFile(t, l, "bbrrb")
 
 	backup, restored := filepath.Join(t.TempDir(), "backup"), testConfig(t)
 	wantErr(t, Backup(t.Context(), cfg.Path, backup), nil)
@@ -88,7 +87,7 @@ func TestTheFleetThatHoldsMostIsTrimmed(t *testing.T) {
 	wantErr(t, err, nil)
 	copied := limited(t, restored, 6000)
 	write(t, copied, "ggg")
-	wantFile(t, copied, "brrb(restored 21)gg", 2)
+	wantFile(t, copied, "brrb(restored 21)gg")
 
 	script(t, l, "DELETE FROM batches WHERE number = 10")
 	_, err = Restore(t.Context(), cfg.Path, testConfig(t).Path)
@@ -186,5 +185,5 @@ func TestAMarkerStaysUntilItsSessionIsErased(t *testing.T) {
 	if drops := state(t, l).Drops; drops.Markers != 3 {
 		t.Errorf("dropped %+v", drops)
 	}
-	wantFile(t, l, "rggg", 2)
+	wantFile(t, l, "rggg")
 }

@@ -47,6 +47,9 @@ var errNoLogRoom = errors.New("the disk is full, and the checkpoint would leave 
 func (l *Log) writeLocked(size int, rows []newRow, f func(*sqldb.Conn, *totals) error) error {
 	const treePages = 4 // a new leaf may split its parents
 	pages := int64(size/(sqldb.PageBytes-4) + treePages + len(rows)/2)
+	if !l.isRaised {
+		pages += raisePages
+	}
 	err := l.transactAfter(f, func(c *sqldb.Conn, t *totals) error {
 		if room := max(l.db.Room(), largeRowBytes); int64(size) > room {
 			return fmt.Errorf("%w: the relay's disk has room for %s at once", history.ErrRejected, units.RoundSize(room))
@@ -73,6 +76,7 @@ func (l *Log) writeLocked(size int, rows []newRow, f func(*sqldb.Conn, *totals) 
 }
 
 // transactAfter runs makeRoom and f in one transaction, and warns if that has cost rows.
+// Between them, it raises a file that is not raised yet.
 func (l *Log) transactAfter(f, makeRoom func(*sqldb.Conn, *totals) error) error {
 	var kept int64
 	err := l.transact(func(c *sqldb.Conn, t *totals) error {
@@ -83,8 +87,14 @@ func (l *Log) transactAfter(f, makeRoom func(*sqldb.Conn, *totals) error) error 
 		if t.bytes != before {
 			kept = t.bytes
 		}
+		if !l.isRaised {
+			if err := raise(c, t); err != nil {
+				return err
+			}
+		}
 		return f(c, t)
 	})
+	l.isRaised = l.isRaised || err == nil
 	if err == nil && kept > 0 && time.Since(l.warnedAt) >= time.Hour {
 		l.warnedAt = time.Now()
 		l.cfg.Logger.Warn("the disk is full, so the history drops its oldest events; free space or lower SLUICE_HISTORY",
