@@ -5,7 +5,7 @@ import (
 )
 
 // AuditCopy returns a command as its subscribers get it (R398). A person may have typed a
-// password into an answer, so the copy of one lacks answer.text, and has only the numbers and
+// password or a PIN into an answer, so the copy of one lacks answer.text, and has only the
 // booleans of answer.values. A command that loses nothing is returned as it is; any other is
 // scanned anew, with s.
 func (s *Scanner) AuditCopy(command *Event) *Event {
@@ -14,7 +14,7 @@ func (s *Scanner) AuditCopy(command *Event) *Event {
 	}
 	var d downleveler
 	text := appendEdited(nil, command.Text(), "data", func(dst, data []byte) []byte {
-		return appendEdited(dst, data, "answer", d.appendAnswerWithoutText)
+		return appendEdited(dst, data, "answer", d.appendAnswerWithoutInput)
 	})
 	if !d.lostContent {
 		return command
@@ -38,15 +38,15 @@ func appendEdited(dst, object []byte, name string, edit func(dst, value []byte) 
 	return append(dst, '}')
 }
 
-// appendAnswerWithoutText appends a raw answer without what a person has typed as text.
-func (d *downleveler) appendAnswerWithoutText(dst, answer []byte) []byte {
+// appendAnswerWithoutInput appends a raw answer without what a person may have typed.
+func (d *downleveler) appendAnswerWithoutInput(dst, answer []byte) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
 	for m := jsontext.MembersOf(answer); m.Next(); {
 		isValues := rawEqual(m.RawName, "values")
 		switch {
 		case isValues && kindOf(m.Value) == '{':
-			dst = d.appendNumbers(appendName(dst, start, m.RawName), m.Value)
+			dst = d.appendMembersIf(appendName(dst, start, m.RawName), m.Value, isBoolean)
 		case isValues || rawEqual(m.RawName, "text"):
 			d.lostContent = true
 		default:

@@ -19,10 +19,11 @@ func TestAuditCopyLacksWhatWasTyped(t *testing.T) {
 	const respond = "control.attention.respond"
 	f(respond, `,"data":{"answer":{"text":"no","option":"deny"},"sluicedigests":["d"]}`, `,"data":{"answer":{"option":"deny"},"sluicedigests":["d"]}`)
 	f(respond, `,"data":{"answer":{"values":{"a":"x","b":1234567890123456789,"c":true,"d":["x"],"e":{"f":"x"}}}}`,
-		`,"data":{"answer":{"values":{"b":1234567890123456789,"c":true}}}`)
+		`,"data":{"answer":{"values":{"c":true}}}`)
+	f(respond, `,"data":{"answer":{"values":{"pin":4711,"c":false,"d":-1.5e3}}}`, `,"data":{"answer":{"values":{"c":false}}}`)
 	f(respond, `,"data":{"answer":{"values":["x"]}}`, `,"data":{"answer":{}}`)
 	f(respond, `,"data":{"answer":{"text":"x","t\u0065xt":"x"},"\u0061nswer":{"text":"x"}}`, `,"data":{"answer":{},"\u0061nswer":{}}`)
-	for _, data := range []string{``, `,"data":{"answer":7}`, `,"data": {"answer": {"option":"allow", "values":{"n":1.0}}}`} {
+	for _, data := range []string{``, `,"data":{"answer":7}`, `,"data": {"answer": {"option":"allow", "values":{"b": true}}}`} {
 		f(respond, data, data)
 	}
 	const other = `,"data":{"answer":{"text":"x"}}`

@@ -183,7 +183,7 @@ func (d *downleveler) appendValue(dst, value []byte, r fieldRange) []byte {
 		d.noteReplaced(value, dst[at:])
 		return dst
 	case fieldNumbers:
-		return d.appendNumbers(dst, value)
+		return d.appendMembersIf(dst, value, isNumberOrBoolean) // R251
 	}
 	switch object, array := r.below(); {
 	case object:
@@ -257,14 +257,15 @@ func appendLabel(dst, element []byte, index int) []byte {
 	return append(dst, '"')
 }
 
-// appendNumbers appends the members of a raw object whose value is a number or
-// a boolean (R251).
-func (d *downleveler) appendNumbers(dst, raw []byte) []byte {
+func isBoolean(raw []byte) bool         { return kindOf(raw) == 't' || kindOf(raw) == 'f' }
+func isNumberOrBoolean(raw []byte) bool { return isBoolean(raw) || isNumber(raw) }
+
+// appendMembersIf appends the members of a raw object whose value keep accepts.
+func (d *downleveler) appendMembersIf(dst, raw []byte, keep func(value []byte) bool) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
 	for m := jsontext.MembersOf(raw); m.Next(); {
-		k := kindOf(m.Value)
-		if k == 't' || k == 'f' || isNumber(m.Value) {
+		if keep(m.Value) {
 			dst = appendName(dst, start, m.RawName)
 			dst = append(dst, m.Value...)
 		} else {

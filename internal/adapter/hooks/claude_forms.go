@@ -177,6 +177,7 @@ func schemaField(p payload) (f field, supported bool) {
 	case f.Type == "number" || f.Type == "integer":
 		f.Type, f.integer = "number", f.Type == "integer"
 		f.Min, f.Max = limit("minimum"), limit("maximum")
+		f.private = true
 	case f.Type == "string":
 		f.minLength, f.maxLength = limit("minLength"), limit("maxLength")
 		f.private = true

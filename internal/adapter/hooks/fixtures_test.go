@@ -85,5 +85,5 @@ func TestClaudeCodeFixture(t *testing.T) {
 	pin = fixture.child("elicitation")
 	const values = `{"environment":"staging","replicas":0,"reason":"urgent","confirm":false}`
 	f(pin, "Elicitation", string(pin["input"][1:len(pin["input"])-1]), values,
-		`"action":"accept","content":`+values, `{"environment":"staging","replicas":0,"confirm":false}`)
+		`"action":"accept","content":`+values, `{"environment":"staging","confirm":false}`)
 }

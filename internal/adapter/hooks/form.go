@@ -30,7 +30,7 @@ type field struct {
 	integer              bool
 	minLength, maxLength *float64 // in characters or choices
 
-	private bool // its value may be a password, so only the tool gets it
+	private bool // its value may be a password or a PIN, so only the tool gets it
 }
 
 // filledIn stands for a private field's value in attention.answered.

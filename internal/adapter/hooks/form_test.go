@@ -99,16 +99,24 @@ func TestQuestionsHaveWhatTheirDialogsShow(t *testing.T) {
 }
 
 // Covers R1734.
-func TestOnlyTheToolGetsTheTextOfAnMCPForm(t *testing.T) {
+func TestOnlyTheToolGetsWhatIsTypedIntoAnMCPForm(t *testing.T) {
 	r := newContentRig(t, claudeCode, "full")
-	const values = `{"word":"tangerine","n":2,"region":"eu"}`
+	const values = `{"word":"tangerine","pin":4711,"n":0,"region":"eu","sure":true}`
 	asked := r.fire("Elicitation", `"requested_schema":{"properties":{
-		"word":{"type":"string"},"note":{"type":"string"},"n":{"type":"integer"},"region":{"enum":["eu"]}}}`)
+		"word":{"type":"string"},"note":{"type":"string"},"pin":{"type":"integer"},"n":{"type":"number"},"unused":{"type":"number"},
+		"region":{"enum":["eu"]},"sure":{"type":"boolean"}}}`)
 	answered := r.answer(asked.Question, `{"values":`+values+`}`)
 	wantJSON(t, r.output(answered)["content"], values)
 	for _, level := range []string{"redacted", "full"} {
-		wantJSON(t, published(answered.Events[1], level)["answer"], `{"values":{"word":"[filled in]","n":2,"region":"eu"}}`)
+		wantJSON(t, published(answered.Events[1], level)["answer"],
+			`{"values":{"word":"[filled in]","pin":"[filled in]","n":"[filled in]","region":"eu","sure":true}}`)
 	}
+	wantJSON(t, published(answered.Events[1], "metadata")["answer"], `{"values":{"region":"eu","sure":true}}`)
+
+	asked = r.fire("Elicitation", `"requested_schema":{"properties":{"pin":{"type":"integer"}}}`)
+	answered = r.answer(asked.Question, `{"text":"4711"}`)
+	wantJSON(t, r.output(answered)["content"], `{"pin":4711}`)
+	wantJSON(t, published(answered.Events[1], "full")["answer"], `{"values":{"pin":"[filled in]"}}`)
 
 	asked = r.fire("Elicitation", `"requested_schema":{"properties":{"word":{"type":"string"}}}`)
 	answered = r.answer(asked.Question, `{"text":"tangerine"}`)

@@ -164,7 +164,7 @@ func TestWhatDeclaresAcceptedCommands(t *testing.T) {
 }
 
 // TestExactText: the target gets the message as sent, white space and all;
-// audit copies are trimmed (R194) and under their ceiling (R241), and lack an answer's text (R398).
+// audit copies are trimmed (R194) and under their ceiling (R241), and lack what was typed (R398).
 // Covers R397.
 func TestExactText(t *testing.T) {
 	t.Parallel()
@@ -174,14 +174,14 @@ func TestExactText(t *testing.T) {
 	low := f.Stream(t, "capture=metadata", relaytest.StreamOptions{})
 	sender := f.Socket(t, "")
 	c := relaytest.Command("control.attention.respond", "s")
-	c.ID, c.Capture, c.Data = "retried", "redacted", `{"answer": {"text":"SECRET","values":{"n":1.0}} }`
+	c.ID, c.Capture, c.Data = "retried", "redacted", `{"answer": {"text":"SECRET","values":{"n":1.0,"b":true}} }`
 	text := " \t" + c.JSON() + " \t"
-	audit := withCapture(t, c.JSON(), "redacted", `{"answer":{"values":{"n":1.0}}}`)
+	audit := withCapture(t, c.JSON(), "redacted", `{"answer":{"values":{"b":true}}}`)
 	for range 2 { // R399: a retry is routed again
 		sender.Say(text)
 		fixture.WantTexts(t, "target", target.Replayed(1), []string{text})
 		wantJSON(t, "R398: audit copy", plain.Event().Data, audit)
-		wantJSON(t, "R241: audit copy under a ceiling", low.Event().Data, withCapture(t, c.JSON(), "metadata", `{"answer":{"values":{"n":1.0}}}`))
+		wantJSON(t, "R241: audit copy under a ceiling", low.Event().Data, withCapture(t, c.JSON(), "metadata", `{"answer":{"values":{"b":true}}}`))
 	}
 	c.Data = `{"answer": {"option":"allow"} }`
 	sender.Say(" \t" + c.JSON() + " \t")
