@@ -203,9 +203,8 @@ func (r *records) Swap(ctx context.Context, next history.Stored) (uint64, error)
 	}
 	key := recordKey(next.Fleet, next.ID)
 	m := r.bucket.newValue(key, next.Data)
-	lifetime := max(time.Until(next.Until), 0).Truncate(time.Second) + time.Second
 	m.Header = nats.Header{
-		jetstream.MsgTTLHeader: {lifetime.String()},
+		jetstream.MsgTTLHeader: {lifetimeOf(next).String()},
 		headerLive:             {strconv.FormatBool(next.Live)},
 		headerCharge:           {strconv.FormatInt(next.Charge, 10)},
 		headerUntil:            {strconv.FormatInt(next.Until.UnixMilli(), 10)},
@@ -222,6 +221,11 @@ func (r *records) Swap(ctx context.Context, next history.Stored) (uint64, error)
 		err = fmt.Errorf("%w: raise max_payload, or max_msg_size of %s: %w", history.ErrNoRecords, r.bucket.stream(), err)
 	}
 	return revision, err
+}
+
+// lifetimeOf returns how long a record has left, rounded up to NATS's whole seconds.
+func lifetimeOf(s history.Stored) time.Duration {
+	return max(time.Until(s.Until), 0).Truncate(time.Second) + time.Second
 }
 
 // prepare creates the bucket, and refuses a new record that would take the room of others' answers.
@@ -336,7 +340,10 @@ func (r *records) erasePass(ctx context.Context, fleet string, era int64) (hasMi
 		turns <- struct{}{}
 		running.Go(func() {
 			defer func() { <-turns }()
-			_, err := r.bucket.commit(ctx, r.bucket.newMarker(recordKey(fleet, s.ID), erasureAge), s.Revision)
+			// After a crash, NATS can find the record in its files again, and only the marker
+			// then hides it. The further day allows for clocks that differ.
+			marker := r.bucket.newMarker(recordKey(fleet, s.ID), lifetimeOf(s)+erasureAge)
+			_, err := r.bucket.commit(ctx, marker, s.Revision)
 			if errors.Is(err, history.ErrBehind) {
 				missed.Store(true)
 			} else if err != nil {

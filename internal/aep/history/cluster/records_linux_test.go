@@ -124,6 +124,35 @@ func TestFollowEndsWhenTheBucketOfRecordsIsReplaced(t *testing.T) {
 	}
 }
 
+// NATS forgets a replaced message only in its index. After a crash it reads its files again, and
+// keeps the last message of each key that has not expired. Covers R5002.
+func TestMarkerOutlastsTheRecordThatItErases(t *testing.T) {
+	t.Parallel()
+	r := openRig(t, testConfig(natstest.Start(t, 1)))
+	for _, left := range []time.Duration{time.Minute, 180 * 24 * time.Hour} {
+		record := historytest.NewRecord("f", "a.1", "secret")
+		record.Until = time.Now().Add(left)
+		expiry := func() time.Time {
+			m, err := r.records.bucket.getter(recordKey("f", "a.1")).askLeader(t.Context(), 1)
+			lifetime, parseErr := time.ParseDuration(m.header.Get(jetstream.MsgTTLHeader))
+			if err := errors.Join(err, parseErr); err != nil {
+				t.Fatal(err)
+			}
+			return m.stored.Add(lifetime)
+		}
+		if _, err := r.Records().Swap(t.Context(), record); err != nil {
+			t.Fatal(err)
+		}
+		ofRecord := expiry()
+		if err := r.Records().Erase(t.Context(), "f", 1); err != nil {
+			t.Fatal(err)
+		}
+		if longer := expiry().Sub(ofRecord); longer <= 0 || longer > 2*erasureAge {
+			t.Errorf("with %v left, the marker outlasts the record by %v", left, longer)
+		}
+	}
+}
+
 // Covers R5004.
 func TestRecordsNameAMissingPermissionAndNoticeANewOne(t *testing.T) {
 	t.Parallel()
