@@ -62,7 +62,9 @@ func TestAQuestionFromARunWithoutFleetsNamesNone(t *testing.T) {
 	r.Follow.Relay, r.Follow.ShowFleet = relay, true
 	text := []byte(strings.TrimSuffix(question, "}") + `,"sluicefleet":"forged"}`)
 	e, _ := render.Parse(text)
-	r.waiting.add(&e, text, time.Time{}, "")
+	if err := r.waiting.add(&e, text, time.Time{}, "", ""); err != nil {
+		t.Fatal(err)
+	}
 	if err := r.settleFirstLocked(); err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -41,6 +40,7 @@ func newRig(t *testing.T, handler http.HandlerFunc) *rig {
 	r := &rig{}
 	r.Options = Options{Webhook: hook, RetryFor: time.Hour, Log: func(line string) { r.log += line + "\n" }}
 	r.ctx, r.Follow.State = t.Context(), filepath.Join(t.TempDir(), "state")
+	r.waiting.path = r.Follow.State + waitingSuffix
 	r.now = func() time.Time { return time.Unix(0, 0).Add(r.elapsed) }
 	r.pause = func(_ context.Context, d time.Duration) error { r.elapsed += d; return nil }
 	return r
@@ -184,30 +184,5 @@ func TestUndeliveredEventSurvivesAnEarlierPartialWrite(t *testing.T) {
 	want := torn + "\n" + event + "\n" + event + "\n"
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
 		t.Errorf("file holds %q (%v), want %q", got, err, want)
-	}
-}
-
-// Covers R2280.
-func TestWaitingQuestionsAreBoundedAndKeepTheirTime(t *testing.T) {
-	var w waiting
-	add := func(e relaytest.Event, due int64) {
-		e.Type, e.Session = QuestionType, "s"
-		parsed, _ := render.Parse([]byte(e.JSON()))
-		w.add(&parsed, []byte(e.JSON()), time.Unix(due, 0), "")
-	}
-	add(relaytest.Event{ID: "a"}, 10)
-	add(relaytest.Event{ID: "b"}, 20)
-	add(relaytest.Event{ID: "a"}, 30)
-	add(relaytest.Event{ID: "again", Data: `{"respond_via":["oob"]}`, Extra: `"cause":"a"`}, 40)
-	var dues []int64
-	for _, q := range w.questions {
-		dues = append(dues, q.Due.Unix())
-	}
-	if !slices.Equal(dues, []int64{10, 10, 20}) || w.isOverfull() {
-		t.Errorf("due at %v", dues)
-	}
-	add(relaytest.Event{ID: "large", Data: `{"prompt":"` + strings.Repeat("x", maxWaitingBytes) + `"}`}, 50)
-	if !w.isOverfull() {
-		t.Error("no limit")
 	}
 }

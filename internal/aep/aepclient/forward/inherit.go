@@ -3,6 +3,7 @@ package forward
 import (
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -174,7 +175,6 @@ func (o *Options) copyQuestions(from []stored) error {
 	if err := own.load(); err != nil {
 		return err
 	}
-	had := len(own.questions)
 	for _, s := range from {
 		other := waiting{path: s.webhook + waitingSuffix}
 		if err := other.load(); err != nil {
@@ -182,16 +182,20 @@ func (o *Options) copyQuestions(from []stored) error {
 		}
 		for _, q := range other.questions {
 			isOwn := q.Token == s.token || (q.Token == "" && s.path == s.webhook)
-			if isOwn && own.indexOf([]string{q.Key}) < 0 && !own.isOverfull() {
-				q.Token = s.token
-				q.Webhook = o.Webhook.urlDigest()
-				own.insert(q)
+			if !isOwn || own.byKey[q.Key] != nil || own.isOverfull() {
+				continue
 			}
-		}
-	}
-	if len(own.questions) > had {
-		if err := own.save(); err != nil {
-			return err
+			whole, err := q.read()
+			if errors.Is(err, fs.ErrNotExist) { // a running process has settled it
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			whole.Token, whole.Webhook = s.token, o.Webhook.urlDigest()
+			if err := own.insert(whole); err != nil {
+				return err
+			}
 		}
 	}
 	// Of several webhooks, this one may replace one that has not announced a question.

@@ -121,11 +121,11 @@ func park(state, token string) error {
 	if err := w.load(); err != nil {
 		return err
 	}
-	for i := range w.questions {
-		w.questions[i].Token = cmp.Or(w.questions[i].Token, token)
+	for _, q := range w.questions { // earlier releases name no token until here
+		q.Token = cmp.Or(q.Token, token)
 	}
 	if len(w.questions) > 0 {
-		if err := w.save(); err != nil {
+		if err := w.saveList(); err != nil {
 			return err
 		}
 	}

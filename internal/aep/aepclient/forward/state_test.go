@@ -58,7 +58,11 @@ func (r *stateRig) check(path, wantCursor, wantWaiting string) {
 	}
 	var ids []string
 	for _, q := range w.questions {
-		e, _ := q.parse()
+		whole, err := q.read()
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		e, _ := whole.parse()
 		ids = append(ids, e.ID)
 	}
 	if got := strings.Join(ids, " "); state.Cursor != wantCursor || got != wantWaiting {
@@ -83,8 +87,7 @@ func (r *stateRig) ask(path, id string) {
 	if err := w.load(); err != nil {
 		r.t.Fatal(err)
 	}
-	w.insert(waitingQuestion{Event: []byte(relaytest.Event{Type: QuestionType, Session: "s", ID: id}.JSON())})
-	if err := w.save(); err != nil {
+	if err := w.insert(waitingQuestion{Event: []byte(relaytest.Event{Type: QuestionType, Session: "s", ID: id}.JSON())}); err != nil {
 		r.t.Fatal(err)
 	}
 }

@@ -2,41 +2,52 @@ package forward
 
 import (
 	"bytes"
-	"context"
+	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
+	"sort"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/aep/aepclient/follow"
-	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
-const (
-	// Beyond either limit, the question that is due first is settled early.
-	maxWaiting      = 1024
-	maxWaitingBytes = 4 << 20
-	// maxWaitingFile leaves room for base64 and for each entry's other members.
-	maxWaitingFile = 2 * maxWaitingBytes
-
-	dueInterval  = 250 * time.Millisecond
-	checkTimeout = 10 * time.Second
+var (
+	// maxWaiting is twice a fleet's live questions (R5024), and has room for them at their
+	// largest. Beyond it, the question that is due first is settled early.
+	maxWaiting = amount{count: 20_000, bytes: 1 << 30}
+	// maxListed is what the list holds. Each change rewrites it, and 1.13 takes no more.
+	maxListed = amount{count: 1024, bytes: 4 << 20}
 )
 
-// waiting has the questions whose Options.OpenFor has not passed (R2280).
+// amount measures questions, and their events.
+type amount struct{ count, bytes int }
+
+func (a amount) plus(count, bytes int) amount { return amount{a.count + count, a.bytes + bytes} }
+func (a amount) exceeds(limit amount) bool    { return a.count > limit.count || a.bytes > limit.bytes }
+
+// waiting has the questions whose Options.OpenFor has not passed (R2280). Each change is on the
+// disk when it returns.
+//
+// The file at path lists as many questions as maxListed allows. Each further one is a list of one,
+// in a directory beside it, and its event is not kept in memory. So neither the cost of a change
+// nor the memory follows the bytes that wait.
 type waiting struct {
 	path      string
-	questions []waitingQuestion // the one that is due first comes first
+	questions []*waitingQuestion // the one that is due first comes first
+	byKey     map[string]*waitingQuestion
+	all       amount
+	listed    amount // of those in the file at path
 }
 
 type waitingQuestion struct {
 	Due   time.Time `json:"due"`
 	Key   string    `json:"key"`   // from keyOf
-	Event []byte    `json:"event"` // not raw JSON, whose encoding would change its text
+	Event []byte    `json:"event"` // not raw JSON, whose encoding would change its text; see read
 	// Fleet is set if the relay has named it. A later run may have another Options.Follow.ShowFleet.
 	Fleet string `json:"fleet,omitempty"`
 	// HiddenFleet is that of render.Event.
@@ -45,6 +56,21 @@ type waitingQuestion struct {
 	Token string `json:"token,omitempty"`
 	// Webhook is the Webhook.urlDigest that it was meant for, if that is known.
 	Webhook string `json:"webhook,omitempty"`
+
+	file string // its own, or "" if it is in the list
+	size int    // of Event
+}
+
+// read returns a copy of the question that has its Event.
+func (q *waitingQuestion) read() (waitingQuestion, error) {
+	if q.file == "" {
+		return *q, nil
+	}
+	list, err := readQuestions(q.file)
+	if err != nil || len(list) != 1 {
+		return waitingQuestion{}, cmp.Or(err, fmt.Errorf("the question in %s: %w", q.file, fs.ErrNotExist))
+	}
+	return list[0], nil
 }
 
 func (q *waitingQuestion) parse() (e render.Event, isObject bool) {
@@ -53,177 +79,148 @@ func (q *waitingQuestion) parse() (e render.Event, isObject bool) {
 	return e, isObject
 }
 
-// load reads the file, which may be missing.
-func (w *waiting) load() error {
-	err := client.ReadFile(w.path, maxWaitingFile, func(text []byte) error { return json.Unmarshal(text, &w.questions) })
-	for i := range w.questions { // stored keys may lack the session
-		e, _ := w.questions[i].parse()
-		w.questions[i].Key = keyOf(&e, e.ID)
-	}
-	return err
+// readQuestions reads a file, which may be missing.
+func readQuestions(path string) (list []waitingQuestion, err error) {
+	limit := maxWaiting.bytes / 2 * 3 // with room for base64 and the other members
+	err = client.ReadFile(path, limit, func(text []byte) error { return json.Unmarshal(text, &list) })
+	return list, err
 }
 
-func (w *waiting) save() error {
-	text, _ := json.Marshal(w.questions) // times, strings and bytes
-	if err := client.WriteFile(w.path, text); err != nil {
+func writeQuestions(path string, list ...*waitingQuestion) error {
+	text, _ := json.Marshal(list) // times, strings and bytes
+	return explainUnsaved(client.WriteFile(path, text))
+}
+
+func explainUnsaved(err error) error {
+	if err != nil {
 		return fmt.Errorf("the questions that wait cannot be saved: %w", err)
 	}
 	return nil
 }
 
-func (w *waiting) indexOf(keys []string) int {
-	return slices.IndexFunc(w.questions, func(q waitingQuestion) bool { return slices.Contains(keys, q.Key) })
-}
+func (w *waiting) dir() string { return w.path + ".d" }
 
-// add keeps a question once. Its repetition for the terminal does not begin to wait anew.
-func (w *waiting) add(e *render.Event, text []byte, due time.Time, webhook string) {
-	if w.indexOf(keysOf(e, e.ID)) >= 0 {
-		return
-	}
-	if first := w.indexOf(keysOf(e, e.Cause)); first >= 0 && e.InTerminal() {
-		due = w.questions[first].Due
-	}
-	w.insert(waitingQuestion{Due: due, Key: keyOf(e, e.ID), Event: bytes.Clone(text), Fleet: e.Fleet, HiddenFleet: e.HiddenFleet, Webhook: webhook})
-}
-
-func (w *waiting) insert(q waitingQuestion) {
-	w.questions = append(w.questions, q)
-	slices.SortStableFunc(w.questions, func(a, b waitingQuestion) int { return a.Due.Compare(b.Due) })
-}
-
-func (w *waiting) isOverfull() bool {
-	size := 0
-	for _, q := range w.questions {
-		size += len(q.Event)
-	}
-	return len(w.questions) > maxWaiting || size > maxWaitingBytes
-}
-
-// postponeLocked makes a question wait. An agent's clock can shorten that, but not lengthen it.
-func (s *sender) postponeLocked(e *render.Event, text []byte) error {
-	asked := s.now()
-	if !e.Time.IsZero() && e.Time.Before(asked) {
-		asked = e.Time
-	}
-	s.waiting.add(e, text, asked.Add(s.OpenFor), s.Webhook.urlDigest())
-	for s.waiting.isOverfull() {
-		if err := s.settleFirstLocked(); err != nil {
-			return err
-		}
-	}
-	return s.waiting.save()
-}
-
-// keepSettling runs until the context ends or a question cannot be settled.
-func (s *sender) keepSettling() error {
-	for {
-		if err := client.Pause(s.ctx, dueInterval); err != nil {
-			return err
-		}
-		if err := s.settleDue(); err != nil {
-			return err
-		}
-	}
-}
-
-func (s *sender) settleDue() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for len(s.waiting.questions) > 0 && !s.waiting.questions[0].Due.After(s.now()) {
-		if err := s.settleFirstLocked(); err != nil {
-			return err
-		}
-		if err := s.waiting.save(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// settleFirstLocked sends the first question, unless the relay says that it is closed.
-func (s *sender) settleFirstLocked() error {
-	first := s.waiting.questions[0]
-	text := first.Event
-	e, isObject := first.parse()
-	if isObject && s.Follow.ShowFleet && e.Fleet == "" {
-		// An earlier run did not ask for fleets, and the webhook now trusts the attribute.
-		text = aep.AppendWithFleet(nil, text, "")
-	}
-	// Another token's question may be of another fleet, whose sessions can have the same names.
-	isForeign := first.Token != "" && first.Token != s.origin.token && !s.canRead(&e)
-	var closed bool
-	var err error
-	if !isForeign {
-		closed, err = s.isClosed(&e)
-	}
-	if s.ctx.Err() != nil {
-		return s.ctx.Err()
-	}
-	if err != nil {
-		s.Log(fmt.Sprintf("cannot tell whether %s is still open: %v", nameOf(&e), err))
-	}
-	switch {
-	case closed:
-		s.Log("skipped " + nameOf(&e) + ": it is no longer open")
-	case isForeign && first.Webhook != "" && first.Webhook != s.Webhook.urlDigest():
-		err = s.setAsideLocked(nameOf(&e), text, "it was read with another token, for another URL")
-	default:
-		err = s.sendLocked(&e, text)
-	}
+// load reads the files, which may be missing.
+func (w *waiting) load() error {
+	list, err := readQuestions(w.path)
 	if err != nil {
 		return err
 	}
-	s.waiting.questions = slices.Delete(s.waiting.questions, 0, 1)
+	for _, q := range list {
+		e, _ := q.parse()
+		q.Key = keyOf(&e, e.ID) // stored keys may lack the session
+		w.hold(q, "")
+	}
+	entries, err := os.ReadDir(w.dir())
+	if err := unlessMissing(err); err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) != ".json" { // a kill can leave an unfinished copy
+			continue
+		}
+		file := filepath.Join(w.dir(), entry.Name())
+		list, err := readQuestions(file)
+		if err != nil {
+			return err
+		}
+		if len(list) == 1 {
+			w.hold(list[0], file)
+		}
+	}
+	slices.SortStableFunc(w.questions, func(a, b *waitingQuestion) int { return a.Due.Compare(b.Due) })
 	return nil
 }
 
-// canRead reports whether the relay gives a question to this run's token.
-func (s *sender) canRead(e *render.Event) bool {
-	ctx, cancel := context.WithTimeout(s.ctx, checkTimeout)
-	defer cancel()
-	filter, err := follow.Selection{Sessions: []string{e.Session}, Types: []string{QuestionType}}.Filter()
-	if err != nil {
-		return false
+// hold appends a question in memory, and leaves the order to its caller.
+func (w *waiting) hold(q waitingQuestion, file string) *waitingQuestion {
+	q.file, q.size = file, len(q.Event)
+	w.all = w.all.plus(1, q.size)
+	if file == "" {
+		w.listed = w.listed.plus(1, q.size)
+	} else {
+		q.Event = nil
 	}
-	err = follow.Follow(ctx, follow.Options{Relay: s.Follow.Relay, Filter: filter, Once: true}, search{e})
-	return errors.Is(err, errFound)
+	if w.byKey == nil {
+		w.byKey = map[string]*waitingQuestion{}
+	}
+	w.byKey[q.Key] = &q
+	w.questions = append(w.questions, &q)
+	return &q
 }
 
-var errFound = errors.New("found")
+func (w *waiting) saveList() error {
+	return writeQuestions(w.path, slices.DeleteFunc(slices.Clone(w.questions), func(q *waitingQuestion) bool { return q.file != "" })...)
+}
 
-// search is a follow.Sink that ends with errFound at the wanted event.
-type search struct{ wanted *render.Event }
-
-func (s search) Event(text []byte) error {
-	e, _ := render.Parse(text)
-	if e.ID == s.wanted.ID && e.Source == s.wanted.Source && e.Time.Equal(s.wanted.Time) {
-		return errFound
+// find returns the question with the given ID in an event's session, or nil.
+func (w *waiting) find(e *render.Event, id string) *waitingQuestion {
+	for _, key := range keysOf(e, id) {
+		if q := w.byKey[key]; q != nil {
+			return q
+		}
 	}
 	return nil
 }
 
-func (search) Notice(follow.Notice) {}
-func (search) Flush() error         { return nil }
+// add keeps a question once. Its repetition for the terminal does not begin to wait anew.
+func (w *waiting) add(e *render.Event, text []byte, due time.Time, token, webhook string) error {
+	if w.find(e, e.ID) != nil {
+		return nil
+	}
+	if first := w.find(e, e.Cause); first != nil && e.InTerminal() {
+		due = first.Due
+	}
+	return w.insert(waitingQuestion{
+		Due: due, Key: keyOf(e, e.ID), Event: bytes.Clone(text), Fleet: e.Fleet, HiddenFleet: e.HiddenFleet, Token: token, Webhook: webhook,
+	})
+}
 
-// isClosed reports whether the relay lists the question's session, with all its open
-// questions, and this one is not among them.
-func (s *sender) isClosed(e *render.Event) (bool, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, checkTimeout)
-	defer cancel()
-	query := sessions.Query{Only: e.Session, Fleet: e.KnownFleet(), Limit: sessions.MaxLimit}
-	list, err := sessions.Fetch(ctx, s.Follow.Relay, query)
-	if err == nil && len(list.Sessions) == 0 { // it has left the buffers
-		query.Since = sessions.SinceEver
-		list, err = sessions.Fetch(ctx, s.Follow.Relay, query)
+func (w *waiting) insert(q waitingQuestion) error {
+	var file string
+	if w.listed.plus(1, len(q.Event)).exceeds(maxListed) {
+		file = filepath.Join(w.dir(), q.Key+".json")
+		if err := w.makeDir(); err != nil {
+			return explainUnsaved(err)
+		}
+		if err := writeQuestions(file, &q); err != nil {
+			return err
+		}
 	}
-	if err != nil || list.Outdated != "" || len(list.Sessions) == 0 {
-		return false, err
+	at := sort.Search(len(w.questions), func(i int) bool { return w.questions[i].Due.After(q.Due) })
+	held := w.hold(q, file)
+	copy(w.questions[at+1:], w.questions[at:])
+	w.questions[at] = held
+	if file != "" {
+		return nil
 	}
-	isThis := func(text json.RawMessage) bool {
-		q, _ := render.Parse(text)
-		return q.ID == e.ID
+	return w.saveList()
+}
+
+func (w *waiting) makeDir() error {
+	if exists(w.dir()) {
+		return nil
 	}
-	return !slices.ContainsFunc(list.Sessions, func(row sessions.Session) bool {
-		return row.OpenQuestions > len(row.Questions) || slices.ContainsFunc(row.Questions, isThis)
-	}), nil
+	if err := os.Mkdir(w.dir(), 0o700); err != nil {
+		return err
+	}
+	return client.SyncDir(filepath.Dir(w.dir()))
+}
+
+// remove forgets the question at an index. After a power cut it may wait, and be sent, again.
+func (w *waiting) remove(index int) error {
+	q := w.questions[index]
+	w.questions = slices.Delete(w.questions, index, index+1)
+	delete(w.byKey, q.Key)
+	w.all = w.all.plus(-1, -q.size)
+	if q.file != "" {
+		return explainUnsaved(unlessMissing(os.Remove(q.file)))
+	}
+	w.listed = w.listed.plus(-1, -q.size)
+	return w.saveList()
+}
+
+func (w *waiting) isOverfull() bool { return w.all.exceeds(maxWaiting) }
+func (w *waiting) isHalfFull() bool {
+	return w.all.exceeds(amount{maxWaiting.count / 2, maxWaiting.bytes / 2})
 }
