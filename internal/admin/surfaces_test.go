@@ -51,7 +51,7 @@ func surfaceMetrics() (m report.Metrics) {
 	aep.PushMetrics(&m, push.Counters{Devices: 821, Sent: 822, Failed: 823, Gone: 824, Dropped: 825})
 	aep.ClusterMetrics(&m, 2, 3, 812*time.Second)
 	aep.NATSMetrics(&m, true, true)
-	aep.BucketMetrics(&m, history.Stats{HasBucket: true, BucketFull: true})
+	aep.BucketMetrics(&m, history.Stats{HasBucket: true, BucketFull: true}, true)
 	sync.Metrics(&m,
 		syncserver.Counters{
 			Requests: 301, Pages: 302, Refused: map[string]int64{"busy": 7, "relay_full": 8}, Waiting: 315, SpoolBytes: 316, LentBytes: 323,

@@ -95,7 +95,7 @@ func (r *running) metrics(m *report.Metrics) {
 	}
 	if nodes := r.nodes(); nodes != nil {
 		ClusterMetrics(m, len(nodes.List()), r.Hub().UnlimitedFleets(), min(nodes.Silence(), time.Since(r.host.Started)))
-		BucketMetrics(m, h.journal.Stats())
+		BucketMetrics(m, h.journal.Stats(), h.cluster.LacksReplicas())
 		NATSMetrics(m, h.cluster.Outdated(), h.cluster.LacksSubscriptions())
 	}
 }
@@ -242,10 +242,11 @@ func NATSMetrics(m *report.Metrics, outdated, lacksSubscriptions bool) {
 	m.Gauge("sluice_cluster_subscriptions_refused", "1 while NATS refuses a subscription that this node needs, otherwise 0.", lacksSubscriptions)
 }
 
-// BucketMetrics adds the state of a cluster's bucket (R3041).
-func BucketMetrics(m *report.Metrics, st history.Stats) {
+// BucketMetrics adds the state of a cluster's buckets (R3041).
+func BucketMetrics(m *report.Metrics, st history.Stats, lacksReplicas bool) {
 	m.Gauge("sluice_cluster_bucket_missing", "1 while this node has no key-value bucket for the totals of usage, otherwise 0.", !st.HasBucket)
 	m.Gauge("sluice_cluster_bucket_full", "1 if NATS had no room for this node's latest save of the totals of usage, otherwise 0.", st.BucketFull)
+	m.Gauge("sluice_cluster_bucket_lacks_replicas", "1 while a key-value bucket has fewer replicas than the history's stream, otherwise 0.", lacksReplicas)
 }
 
 // load ranks laggards by bytes, because those decide who is disconnected.

@@ -33,6 +33,8 @@ const adviceOldNATS = `upgrade every server to NATS 2.14.3 or later, or 2.12.12 
 const adviceSubscriptions = `give the NATS user the subjects that the log names after "NATS refuses a subscription", ` +
 	"and a max_subscriptions of at least 8; the node needs no restart"
 
+const adviceReplicas = `run the "nats stream edit" command that the log gives after "fewer replicas"; the node needs no restart`
+
 // checkHistory says where the relay keeps events, and whether that works.
 func (d *doctor) checkHistory(context.Context) finding {
 	m := d.metrics
@@ -66,6 +68,10 @@ func (d *doctor) checkHistory(context.Context) finding {
 	if isRefused {
 		seen += "; NATS refuses subscriptions of this node, so storing, delivery or commands may be slow or fail"
 	}
+	lacksReplicas := m["sluice_cluster_bucket_lacks_replicas"] == 1
+	if lacksReplicas {
+		seen += "; the bucket of kept questions or of the totals of usage has fewer replicas than the history"
+	}
 	if m["sluice_history_wal_full"] == 1 {
 		return fail(seen+"; nothing can be stored, because a long read has used up the room for the write-ahead log", adviceLongRead)
 	}
@@ -73,6 +79,9 @@ func (d *doctor) checkHistory(context.Context) finding {
 		return fail(fmt.Sprintf("%s; nothing could be stored for %.0f s", seen, stalled), adviceHistory)
 	}
 	found := d.checkHistoryLosses(seen, known && reach < age/shortReach)
+	if lacksReplicas {
+		found = alsoWarn(found, adviceReplicas)
+	}
 	if isRefused {
 		found = alsoWarn(found, adviceSubscriptions)
 	}

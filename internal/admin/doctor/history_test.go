@@ -31,6 +31,8 @@ func TestHistoryVerdicts(t *testing.T) {
 	f(durable+"sluice_cluster_nodes 3\nsluice_cluster_nats_outdated 1", Warn, "too old, and can deadlock")       // R4420
 	f(durable+"sluice_cluster_nats_outdated 1\nsluice_cluster_silence_seconds 8", Fail, "too old")
 	f(durable+"sluice_cluster_nats_outdated 1\nsluice_history_damaged_batches_total 2", Warn, "atomic batches; unreadable batches: 2")
+	f(durable+"sluice_cluster_bucket_lacks_replicas 1", Warn, "fewer replicas") // R3041
+	f(durable+"sluice_cluster_bucket_lacks_replicas 0", OK, "")
 	f(durable+"sluice_cluster_silence_seconds 8", Fail, "for 8 s")
 	f(durable+"sluice_history_timeouts_total 2", Warn, "timed out: 2")
 }

@@ -52,8 +52,9 @@ type bucket struct {
 	denied []string // the subjects to which the NATS user may not publish
 
 	// Atomic.
-	usable    atomic.Bool // also while NATS does not answer: Read and Write then fail
-	mayCreate atomic.Bool
+	usable        atomic.Bool // also while NATS does not answer: Read and Write then fail
+	mayCreate     atomic.Bool
+	lacksReplicas atomic.Bool // see checkReplicas
 
 	// Owned by the caller of Read, Write and Rewind.
 	known      map[history.ItemKey]revision
@@ -195,7 +196,16 @@ func (b *bucket) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
 	if err != nil {
 		return nil, err
 	}
+	b.checkReplicas(stream.CachedInfo().Config)
 	return fromLeader(stream)
+}
+
+// nameIn puts the bucket's name before an error that lacks it. NATS's own errors name no stream,
+// and a bucket can be down while the log works.
+func (b *bucket) nameIn(err *error) {
+	if *err != nil && !strings.Contains((*err).Error(), b.name) {
+		*err = fmt.Errorf("the key-value bucket %q: %w", b.name, *err)
+	}
 }
 
 // create makes the stream that "nats kv add" would, beside the log's and with as many replicas.

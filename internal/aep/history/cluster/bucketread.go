@@ -43,10 +43,11 @@ var _ history.UsageSizer = (*Log)(nil)
 
 // UsageSize implements history.UsageSizer for the totals in the bucket, and is zero without one.
 // NATS counts compressed data and headers, which together are near the size of the items.
-func (l *Log) UsageSize(ctx context.Context, _ string) (history.UsageSize, error) {
+func (l *Log) UsageSize(ctx context.Context, _ string) (_ history.UsageSize, err error) {
 	if l.Bucket() == nil {
 		return history.UsageSize{}, nil
 	}
+	defer l.bucket.nameIn(&err)
 	info, err := l.bucket.lookUp(ctx)
 	if err != nil {
 		return history.UsageSize{}, err

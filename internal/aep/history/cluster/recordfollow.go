@@ -30,7 +30,8 @@ type recordFollower struct {
 // each heartbeat it asks the leader whether it has missed the latest.
 //
 // It begins by reading every record, because the bucket has no sums of their charges.
-func (r *records) Follow(ctx context.Context, visit func(history.Stored), ready func()) error {
+func (r *records) Follow(ctx context.Context, visit func(history.Stored), ready func()) (err error) {
+	defer r.bucket.nameIn(&err)
 	f := recordFollower{records: r, visit: visit, charges: newCharges()}
 	defer r.followed.Store(nil)
 	if err := f.start(ctx); err != nil {
@@ -142,7 +143,8 @@ func (f *recordFollower) take(m message) {
 }
 
 // Charges implements history.Records. Unless Follow runs, it reads every record.
-func (r *records) Charges(ctx context.Context) (map[string]int64, error) {
+func (r *records) Charges(ctx context.Context) (_ map[string]int64, err error) {
+	defer r.bucket.nameIn(&err)
 	r.counting.Lock()
 	defer r.counting.Unlock()
 	if followed := r.followed.Load(); followed != nil {
@@ -152,7 +154,7 @@ func (r *records) Charges(ctx context.Context) (map[string]int64, error) {
 		return nil, err
 	}
 	counted := newCharges()
-	err := r.scan(ctx, "*.*.*", 1, func(s history.Stored) bool {
+	err = r.scan(ctx, "*.*.*", 1, func(s history.Stored) bool {
 		counted.note(s)
 		return true
 	})

@@ -106,6 +106,7 @@ func (r *records) find(ctx context.Context) (*jetstream.StreamInfo, error) {
 	stream, err := r.bucket.log.find(ctx, r.bucket.stream())
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		r.exists.Store(false)
+		r.bucket.lacksReplicas.Store(false)
 		return nil, nil
 	}
 	return r.accept(stream, err)
@@ -132,6 +133,7 @@ func (r *records) accept(stream jetstream.Stream, err error) (*jetstream.StreamI
 	if err != nil {
 		return nil, err
 	}
+	r.bucket.checkReplicas(stream.CachedInfo().Config)
 	r.isSized.Store(stream.CachedInfo().Config.MaxBytes > 0)
 	if !r.exists.Swap(true) {
 		r.wakeFollower()
@@ -176,7 +178,8 @@ func (r *records) storedOf(m message) history.Stored {
 }
 
 // Get implements history.Records. It asks the leader, because a replica may be behind.
-func (r *records) Get(ctx context.Context, fleet, id string) (history.Stored, error) {
+func (r *records) Get(ctx context.Context, fleet, id string) (_ history.Stored, err error) {
+	defer r.bucket.nameIn(&err)
 	none := history.Stored{Fleet: fleet, ID: id}
 	if err := r.permit(true); err != nil {
 		return none, err
@@ -197,7 +200,8 @@ func (r *records) Get(ctx context.Context, fleet, id string) (history.Stored, er
 }
 
 // Swap implements history.Records.
-func (r *records) Swap(ctx context.Context, next history.Stored) (uint64, error) {
+func (r *records) Swap(ctx context.Context, next history.Stored) (_ uint64, err error) {
+	defer r.bucket.nameIn(&err)
 	if err := r.prepare(ctx, next); err != nil {
 		return 0, err
 	}
@@ -266,7 +270,8 @@ func (r *records) replaceMarker(ctx context.Context, key string, m *nats.Msg) (u
 }
 
 // List implements history.Records.
-func (r *records) List(ctx context.Context, q history.RecordQuery, visit func(history.Stored) bool) error {
+func (r *records) List(ctx context.Context, q history.RecordQuery, visit func(history.Stored) bool) (err error) {
+	defer r.bucket.nameIn(&err)
 	if err := r.permit(true); err != nil {
 		return err
 	}
@@ -307,7 +312,8 @@ func (r *records) scan(ctx context.Context, pattern string, from uint64, visit f
 }
 
 // OfSession implements history.Records.
-func (r *records) OfSession(ctx context.Context, fleet, session string, visit func(history.Stored) bool) error {
+func (r *records) OfSession(ctx context.Context, fleet, session string, visit func(history.Stored) bool) (err error) {
+	defer r.bucket.nameIn(&err)
 	if info, err := r.findIfPermitted(ctx); info == nil {
 		return err
 	}
@@ -315,7 +321,8 @@ func (r *records) OfSession(ctx context.Context, fleet, session string, visit fu
 }
 
 // Erase implements history.Records. It makes another pass if a record has changed under the last.
-func (r *records) Erase(ctx context.Context, fleet string, era int64) error {
+func (r *records) Erase(ctx context.Context, fleet string, era int64) (err error) {
+	defer r.bucket.nameIn(&err)
 	if info, err := r.findIfPermitted(ctx); info == nil {
 		return err
 	}

@@ -55,6 +55,7 @@ func (l *Log) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
 		return nil, err
 	}
 	l.noteLimits(info.Config)
+	l.streamReplicas.Store(int64(info.Config.Replicas))
 	l.checkVersions(info)
 	return info, nil
 }
