@@ -61,7 +61,7 @@ const historyBackupHelp = `Write a consistent copy of history.db to FILE, also w
    sluice history backup /backups/history-2026-11-30.db
 
 An existing file is never overwritten. The copy is named FILE.*.part until it is
-complete and on disk. For a cluster, use "nats stream backup --check".
+complete and on disk. For a cluster, use "nats backup stream --check".
 
 Until the backup ends, a relay's write-ahead log grows with each commit. The
 volume needs twice that log's size free, plus 128 MiB, or publishers get 503.
@@ -88,7 +88,7 @@ So do fleets that were erased since; the command names them if it can still read
 the file that it replaces.
 The history gets a new boot ID, and consumers that resume are told of the gap.
 Kept questions that were open, or answered but not taken, become void.
-For a cluster, use "nats stream restore", and then "sluice history void".`
+For a cluster, use "nats backup restore stream", and then "sluice history void".`
 
 func (a *app) historyCommand() *cli.Command {
 	return &cli.Command{
@@ -263,7 +263,8 @@ func (a *app) onBackup(do func(ctx context.Context, cmd *cli.Command, path, back
 		case err != nil:
 			return err
 		case path == "":
-			return cmdline.UsageError{Err: fmt.Errorf(`with SLUICE_CLUSTER the history is in NATS: use "nats stream %s", or name a file with --data`, cmd.Name)}
+			instead := map[string]string{"backup": "nats backup stream", "restore": "nats backup restore stream"}[cmd.Name]
+			return cmdline.UsageError{Err: fmt.Errorf("with SLUICE_CLUSTER the history is in NATS: use %q, or name a file with --data", instead)}
 		}
 		ctx, stop := a.UntilSignal(ctx) // so that an unfinished copy is removed
 		defer stop()

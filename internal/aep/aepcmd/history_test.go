@@ -52,7 +52,8 @@ func TestHistoryCommands(t *testing.T) {
 	f("restore copy.db", cmdline.ExitOK, "new boot ID", "^$")
 	f("export", cmdline.ExitOK, "^"+demo+"$", `missing at batch 2 \(restored\)`)
 	env = append(env, "SLUICE_CLUSTER=nats://"+p.Addr)
-	f("restore copy.db", cmdline.ExitUsage, "^$", "nats stream restore")
+	f("restore copy.db", cmdline.ExitUsage, "^$", "nats backup restore stream")
+	f("backup other.db", cmdline.ExitUsage, "^$", "nats backup stream")
 }
 
 // Covers R850.
