@@ -177,7 +177,8 @@ func (r *records) storedOf(m message) history.Stored {
 	}
 }
 
-// Get implements history.Records. It asks the leader, because a replica may be behind.
+// Get implements history.Records. It asks the leader, because a replica may be behind. So may a
+// leader that is cut off and does not know it yet, but no Swap then succeeds on what it has said.
 func (r *records) Get(ctx context.Context, fleet, id string) (_ history.Stored, err error) {
 	defer r.bucket.nameIn(&err)
 	none := history.Stored{Fleet: fleet, ID: id}
