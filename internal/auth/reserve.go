@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"math"
 )
 
 // The reserve is the last sixteenth of a limit on connections, up to maxReserve.
@@ -28,10 +29,16 @@ func (c Capacity) reserve() int { return min(c.Limit/reserveDivisor, maxReserve)
 // SetCapacity tells [Grant.Connect] how full the relay is. Call it before the relay serves.
 func (a *Auth) SetCapacity(current func() Capacity) { a.capacity = current }
 
-// UsesReserve reports whether only the reserve is left, and another fleet than g's may need it.
-func (a *Auth) UsesReserve(g *Grant) bool {
-	return a.capacity != nil && a.usesReserve(g.Fleet, a.capacity())
+// Capacity returns how full the relay is. Without SetCapacity, it has no limit.
+func (a *Auth) Capacity() Capacity {
+	if a.capacity == nil {
+		return Capacity{Limit: math.MaxInt}
+	}
+	return a.capacity()
 }
+
+// UsesReserve reports whether only the reserve is left, and another fleet than g's may need it.
+func (a *Auth) UsesReserve(g *Grant) bool { return a.usesReserve(g.Fleet, a.Capacity()) }
 
 func (a *Auth) usesReserve(fleet string, c Capacity) bool {
 	return c.free() < c.reserve() && a.hasFleetBesides(fleet)

@@ -33,7 +33,7 @@ type usage struct {
 	// Guarded by mu.
 	connections tally[holder] // of grants with a limit
 	byFleet     tally[string] // all connections, because a reload may add a limit
-	closing     tally[string] // by fleet; see Closing
+	closing     tally[string] // by fleet; see Closing and Wait
 	expiries    tally[int64]  // connections by the Unix second of their expiry
 }
 
@@ -41,8 +41,8 @@ type usage struct {
 // it, which may be [ErrReserved]. Each success needs one Disconnect. Only registered
 // connections are ended at expiry.
 func (g *Grant) Connect() error {
-	if g.auth != nil && g.auth.capacity != nil {
-		if err := g.CheckReserve(g.auth.capacity()); err != nil {
+	if g.auth != nil {
+		if err := g.CheckReserve(g.auth.Capacity()); err != nil {
 			return err
 		}
 	}
@@ -66,6 +66,24 @@ func (g *Grant) Disconnect() {
 func (g *Grant) Closing() (release func()) {
 	g.addClosing(1)
 	return func() { g.addClosing(-1) }
+}
+
+// Wait counts a request that waits for an answer among its fleet's connections, until release is
+// called, or returns the limit that refuses it. waiting is how many the fleet has already. They
+// get half of its limit, and count for no grant (R5016).
+func (g *Grant) Wait(waiting int) (release func(), _ error) {
+	if err := g.CheckReserve(g.auth.Capacity()); err != nil {
+		return nil, err
+	}
+	u := &g.auth.usage
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if most := g.auth.FleetLimits(g.Fleet).MaxConnections; most > 0 && (waiting >= most/2 || u.heldLocked(g.Fleet) >= most) {
+		g.Count(Refused, 1)
+		return nil, fmt.Errorf("too many connections for this fleet: the limit is %d (max_connections), and half of them may wait for answers", most)
+	}
+	u.closing.add(g.Fleet, 1)
+	return func() { g.addClosing(-1) }, nil
 }
 
 func (g *Grant) addClosing(n int) {

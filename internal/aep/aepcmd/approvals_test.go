@@ -30,9 +30,14 @@ type keptRelay struct {
 	t *testing.T
 }
 
-func startKeptRelay(t *testing.T) keptRelay {
+func startKeptRelay(t *testing.T, settings ...string) keptRelay {
 	access := (&fixture.Issuer{T: t, Dir: t.TempDir()}).Write("access.toml", approvalsAccess)
-	p := fixture.Start(t, map[string]string{"AEP_TOKEN": "plain", "SLUICE_ACCESS": access, "SLUICE_HISTORY": "64MiB", "SLUICE_HISTORY_SYNC": "off"})
+	env := map[string]string{"AEP_TOKEN": "plain", "SLUICE_ACCESS": access, "SLUICE_HISTORY": "64MiB", "SLUICE_HISTORY_SYNC": "off"}
+	for _, setting := range settings {
+		name, value, _ := strings.Cut(setting, "=")
+		env[name] = value
+	}
+	p := fixture.Start(t, env)
 	p.AwaitProbe(t, "GET", "/readyz", 200, "ready\n")
 	return keptRelay{p, t}
 }

@@ -1,6 +1,7 @@
 package aepcmd
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -107,4 +108,20 @@ func TestDeletingASessionReportsItsKeptQuestions(t *testing.T) {
 		t.Fatalf("the report is: %s", report)
 	}
 	r.wantStates("a:withdrawn b:denied")
+}
+
+// Covers R2132 and R5023.
+func TestRespondShowsALargeKeptQuestionWhoseEventsAreGone(t *testing.T) {
+	r := startKeptRelay(t, "SLUICE_HISTORY=1MiB", "AEP_MAX_SESSIONS=1")
+	session := r.ask("worker", "plan", "Apply this plan? "+strings.Repeat("step ", 4000), time.Hour)
+	for i := range 40 {
+		r.ask("worker", fmt.Sprint("later", i), strings.Repeat("x", 60_000), time.Hour)
+	}
+	if log := r.Do(t, "GET", r.Bearing("GET", "/stream?cursor=start&live=0", "Bearer ada", "")); strings.Contains(string(log.Body), "Apply this plan?") {
+		t.Fatal("the history still has the question, so the test shows nothing")
+	}
+	r.answer(session, "--option", "allow")
+	if got := r.list("ada", "--state", "answered"); len(got) != 1 || got[0].Key != "plan" {
+		t.Fatalf("answered: %+v", got)
+	}
 }

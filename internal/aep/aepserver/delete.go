@@ -73,6 +73,7 @@ func (s *Surface) deleteDurably(w *worker, x *serve.Exchange, d *deletion) {
 	answer := func(erasure string, err error) {
 		w.OnLoop(func() {
 			if err != nil {
+				s.keeper.OnDeletion(d.fleet.Name, d.session) // the marker may be stored
 				d.log.Warn("session deletion not confirmed", "error", err)
 				unavailable(x, err.Error())
 				return

@@ -18,6 +18,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
+// waitRetryAfter is the pause of a worker whose wait is refused. Each try costs a new connection.
+const waitRetryAfter = 5 * time.Second
+
 // questionBody implements serve.Body for POST /questions.
 type questionBody struct {
 	s       *Surface
@@ -25,6 +28,7 @@ type questionBody struct {
 	fleet   *hub.Fleet
 	account *share.Account
 	text    []byte // charged to account
+	endWait func() // nil unless the request waits
 }
 
 // postQuestion implements POST /questions (R5010). Loop only.
@@ -53,19 +57,47 @@ func (b *questionBody) End(x *serve.Exchange) {
 		return
 	}
 	text, client := b.text, x.ClientAddr()
-	isRunning := b.s.callKeeper(x, b.fleet, func(ctx context.Context) (keeper.Result, error) {
+	ask := func(ctx context.Context) (keeper.Result, error) {
 		defer b.account.Give(int64(len(text)))
 		return b.s.keeper.Ask(ctx, b.grant, b.fleet, client, text)
-	})
-	if isRunning {
+	}
+	if b.s.callKeeper(x, b.fleet, ask, b.answer) {
 		b.text = nil
 	}
+}
+
+// answer responds at once, or after the call's wait. Loop only.
+func (b *questionBody) answer(x *serve.Exchange, result keeper.Result) {
+	if result.Wait == 0 {
+		respondWith(x, result)
+		return
+	}
+	w := b.s.worker(x.Worker())
+	b.endWait = b.s.keeper.Await(b.grant, result, func(refusal error) {
+		w.OnLoop(func() {
+			if refusal != nil {
+				x.Respond(&http1.Response{Status: 429, Fields: retryFields(waitRetryAfter), Body: []byte(refusal.Error() + "\n")})
+				return
+			}
+			if b.s.keeper.IsStopping() { // the loop may not know yet
+				x.CloseAfterResponse()
+			}
+			respondWith(x, result)
+		})
+	})
+}
+
+func respondWith(x *serve.Exchange, result keeper.Result) {
+	respond(x, 200, queryFields, result.JSON())
 }
 
 // Done implements serve.Body.
 func (b *questionBody) Done() {
 	b.account.Give(int64(len(b.text)))
 	b.text = nil
+	if b.endWait != nil { // the worker may have left
+		b.endWait()
+	}
 }
 
 // withdrawQuestion implements DELETE /questions (R5019). Loop only.
@@ -81,7 +113,7 @@ func (s *Surface) withdrawQuestion(x *serve.Exchange, g *auth.Grant) {
 		return
 	}
 	session, key = strings.Clone(session), strings.Clone(key)
-	s.callKeeper(x, f, func(ctx context.Context) (keeper.Result, error) { return s.keeper.Withdraw(ctx, g, f, session, key) })
+	s.callKeeper(x, f, func(ctx context.Context) (keeper.Result, error) { return s.keeper.Withdraw(ctx, g, f, session, key) }, respondWith)
 }
 
 // mayKeep reports whether the relay can keep questions. If not, it answers 400.
@@ -110,8 +142,8 @@ func (s *Surface) askingFleet(x *serve.Exchange, g *auth.Grant) *hub.Fleet {
 	return f
 }
 
-// callKeeper answers a request with the result of call, and reports whether that runs.
-func (s *Surface) callKeeper(x *serve.Exchange, f *hub.Fleet, call func(context.Context) (keeper.Result, error)) bool {
+// callKeeper passes the result of call to answer, on the loop, and reports whether call runs.
+func (s *Surface) callKeeper(x *serve.Exchange, f *hub.Fleet, call func(context.Context) (keeper.Result, error), answer func(*serve.Exchange, keeper.Result)) bool {
 	if s.store.IsShut() {
 		unavailable(x, "shutting down")
 		return false
@@ -120,17 +152,13 @@ func (s *Surface) callKeeper(x *serve.Exchange, f *hub.Fleet, call func(context.
 	w := s.worker(x.Worker())
 	isRunning := s.keeper.Go(f.Name, func(ctx context.Context) {
 		result, err := call(ctx)
-		answer := func() { w.OnLoop(func() { respond(x, 200, queryFields, result.JSON()) }) }
-		switch {
-		case err != nil:
-		case result.Wait > 0:
-			err = s.keeper.Await(result, answer)
-		default:
-			answer()
-		}
-		if err != nil {
-			w.OnLoop(func() { refuseQuestion(x, err) })
-		}
+		w.OnLoop(func() {
+			if err != nil {
+				refuseQuestion(x, err)
+			} else if x.Alive() {
+				answer(x, result)
+			}
+		})
 	})
 	if !isRunning {
 		respond(x, 429, retryFields(time.Second), []byte(keeper.TooManyCalls+"\n"))

@@ -41,10 +41,11 @@ type RecordQuery struct {
 }
 
 // Records keeps what is not derived from the log, and so is neither trimmed nor evicted. Until
-// the first Swap it has no table or bucket, and reads as empty. All methods block, and any
+// the first Swap a cluster has no bucket, and reads as empty. All methods block, and any
 // goroutine but a loop's may call them. A visit may call the other methods.
 type Records interface {
-	// Get reflects every Swap that any node completed before the call.
+	// Get reflects every Swap that any node completed before the call. In a cluster, a leader that
+	// is cut off may return an earlier version, which no Swap can then replace.
 	Get(ctx context.Context, fleet, id string) (Stored, error)
 	// Swap stores next, if the record's revision is still next.Revision, and returns the new one.
 	// Otherwise it fails with ErrBehind. With ErrBucketFull or ErrNoRecords nothing is written

@@ -82,20 +82,39 @@ func (f *Fleet) Spend(w summary.Write, added summary.Added) {
 // not block. It may keep ev.
 type NewsFunc func(f *Fleet, ev *aep.Event, millis int64)
 
-// DropSession removes a session from f's buffers and summaries and from the in-memory log,
-// including the copies of its commands that were published for auditing. It scans the whole
-// log, so do not call it on an event loop. marker is the position of the deletion marker in the
-// stored history, or zero without a history.
+// DropSession is [Deletions.Add] and [Deletions.Withdraw] for one session.
 func (h *Hub) DropSession(f *Fleet, name string, marker summary.Place) {
-	before := f.Buffers.Delete(name)
+	d := Deletions{}
+	d.Add(f, name, marker)
+	d.Withdraw(h.Events)
+}
+
+// Deletions lets sessions that are deleted together share one scan of the in-memory log. It has
+// the position before which each one's entries go.
+type Deletions map[deletedSession]stream.Pos
+
+type deletedSession struct {
+	fleet entry.FleetKey
+	name  string
+}
+
+// Add removes a session from f's buffers and summaries. marker is the position of the deletion
+// marker in the stored history, or zero without a history.
+func (d Deletions) Add(f *Fleet, name string, marker summary.Place) {
+	d[deletedSession{f.Key, name}] = f.Buffers.Delete(name)
 	f.Summaries.Delete(name, marker)
 	f.IDs.Delete(name)
-	h.Events.Withdraw(before, func(e *stream.Entry) bool {
-		if e.Session != name {
-			return false
-		}
+}
+
+// Withdraw hides the sessions' entries, including the audit copies of their commands. It scans
+// the whole log, so do not call it on an event loop.
+func (d Deletions) Withdraw(log *stream.Log) {
+	if len(d) == 0 {
+		return
+	}
+	log.Withdraw(log.Next(), func(e *stream.Entry) bool {
 		_, key := entry.Unwrap(e.Event)
-		return key == f.Key
+		return e.Pos() < d[deletedSession{key, e.Session}]
 	})
 }
 

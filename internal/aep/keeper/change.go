@@ -16,7 +16,7 @@ var errRestoring = errors.New(store.RestoringReason)
 // with a newer one. With an error, it must change nothing.
 type decision func(r *Record, now time.Time) (changed bool, _ error)
 
-// change is the only writer of records (KEEPER-1). It returns a record that has been read from
+// change decides on a record, and swaps it (KEEPER-1). It returns a record that has been read from
 // the store or written to it, and whether that is the caller's change, whose events it must then
 // publish. After an error, the change may have happened, and the caller's retry finds out.
 func (k *Keeper) change(ctx context.Context, f *hub.Fleet, id string, decide decision) (_ *Record, changed bool, err error) {

@@ -52,30 +52,12 @@ type event struct {
 
 type object = map[string]any
 
-// Events returns the events that follow from the record, in order. The second is the question.
-// They depend on nothing but the record (KEEPER-7).
-func (r *Record) Events() (texts [][]byte) {
-	for s := stageAsked; s <= r.stage(); s++ {
-		texts = append(texts, r.textsOf(r.eventsOf(s)...)...)
-	}
-	return texts
-}
-
 // Requested returns the question's attention.requested. After a deletion, it has no data.
 func (r *Record) Requested() (*aep.Event, error) {
 	return parseEvent(r.textIn(r.OwnSession(), r.requested()))
 }
 
-// eventBytes returns at least the size of the question's event, without encoding it.
-func (r *Record) eventBytes() int {
-	const fixedBytes = 1024
-	names := len(r.Session) + len(r.Key) + 2*len(r.Agent) + len(r.Owner)
-	for _, name := range r.From {
-		names += len(name) + 1
-	}
-	return fixedBytes + len(r.Data) + len(r.Attributes) + names*len(`\u0000`)
-}
-
+// eventsOf returns the events of a stage. They depend on nothing but the record (KEEPER-7).
 func (r *Record) eventsOf(s stage) []event {
 	switch {
 	case s == stageAsked:
@@ -152,13 +134,6 @@ func (r *Record) closing() event {
 func (r *Record) questionID() string { return r.eventID(requestedSeq) }
 
 func (r *Record) eventID(seq int64) string { return r.Nonce + "-" + strconv.FormatInt(seq, 10) }
-
-func (r *Record) textsOf(events ...event) (texts [][]byte) {
-	for _, e := range events {
-		texts = append(texts, r.textIn(r.OwnSession(), e))
-	}
-	return texts
-}
 
 // textIn returns an event as one of the named session. Its epoch keeps it apart from the events
 // of an earlier question under the same key, whose record is gone.

@@ -167,6 +167,29 @@ func TestAnEvictedCardIsPublishedAgain(t *testing.T) {
 	})
 }
 
+// Covers R5023.
+func TestAnOpenQuestionsTextOutlastsItsEvents(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		q := n.open("k", object{"data": permission("SECRET " + strings.Repeat("step ", 4000))})
+		page := func(who string) string { return read(n.send(who, "GET /sessions/events?session="+q.Session, "")).Body }
+		wantEqual(t, "copies beside the stored one", strings.Count(page("ada"), "SECRET"), 1)
+		n.pass(time.Minute)
+		n = n.restart(&file{maxBytes: 100_000})
+		for i := range 30 {
+			n.open(fmt.Sprint("later", i), object{"data": permission(strings.Repeat("x", 30_000))})
+		}
+		wantEqual(t, "events in the history", len(n.events("k")), 0)
+		wantEqual(t, "the buffer", n.Hub.Find("blue").FirstEvent(q.Session), nil)
+		wantParts(t, page("ada"), q.text)
+		wantParts(t, page("phone"), q.ID)
+		for _, who := range []string{"phone", "narrow", "red"} {
+			wantEqual(t, "the text for "+who, strings.Contains(page(who), "SECRET"), false)
+		}
+		n.withdraw("ci", "k")
+		wantEqual(t, "the text after the end", strings.Contains(page("ada"), "SECRET"), false)
+	})
+}
+
 // version1 is a record as it was first stored.
 const version1 = `{"v":1,"state":"taken","session":"job","key":"k","nonce":"N","asker":"plain","boot":"B","batch":1,"agent":"a","capture":"full",` +
 	`"attributes":{"x":1},"owner":"ada","from":["ada"],"data":{"kind":"input","prompt":"Which?"},"digest":"d","asked":"2026-01-01T00:00:00Z",` +

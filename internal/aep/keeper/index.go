@@ -3,24 +3,23 @@ package keeper
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
-	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 )
 
-// maxWaiters bounds a fleet's waiting requests, each of which has a timer but no goroutine.
-const maxWaiters = 2 * maxLive
+// walkStep is how many questions a walk visits before it lets go of the lock, which the loops take.
+const walkStep = 128
 
 // question is what a node remembers of a record that is live, or owes events.
 type question struct {
 	// Immutable after construction.
 	id, nonce string
 	fleet     *hub.Fleet
-	expires   time.Time
 
 	publishing chanlock.Mutex // keeps this node's events in order
 
@@ -28,12 +27,11 @@ type question struct {
 	revision    uint64 // 0 while the index is loaded again
 	state       State
 	isDeleted   bool
-	isLarge     bool            // a summary does not keep its text
 	approver    *auth.Reference // of an answer that waits
 	done        progress        // also written only under publishing
 	recent      *Record         // while it owes events; see guess
 	unpublished *Record         // see publishSoon
-	waiters     map[*waiter]struct{}
+	waiters     waiterSet
 	timer       *time.Timer
 	due         time.Time // of timer; zero after it has fired
 	takeOverAt  time.Time // before this, the events of the latest change are left to its writer
@@ -46,11 +44,6 @@ type question struct {
 type progress struct {
 	sent     stage
 	isPurged bool
-}
-
-type waiter struct {
-	timer *time.Timer
-	wake  func()
 }
 
 // follow keeps the index up to date until ctx ends.
@@ -169,8 +162,7 @@ func (k *Keeper) index(r *Record) {
 }
 
 func (k *Keeper) addLocked(f *hub.Fleet, r *Record) *question {
-	q := &question{id: r.ID, nonce: r.Nonce, fleet: f, expires: r.Expires}
-	q.isLarge = summary.IsLarge(r.eventBytes())
+	q := &question{id: r.ID, nonce: r.Nonce, fleet: f}
 	k.live[q.id] = q
 	f.Summaries.SetClaimed(r.OwnSession(), true)
 	if k.sweeper == nil {
@@ -194,7 +186,7 @@ func (k *Keeper) setStateLocked(q *question, s State) {
 	})
 	q.state = s
 	if s != Open {
-		k.wakeAllLocked(q)
+		k.wakeAllLocked(q.waiters)
 	}
 }
 
@@ -205,54 +197,19 @@ func (k *Keeper) find(id string) *question {
 	return k.live[id]
 }
 
-// Await calls wake once, when the open question of a result has changed, its Wait has passed, or
-// the relay stops. wake must not block or use the Keeper. After an error it is not called.
-func (k *Keeper) Await(result Result, wake func()) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	q := k.live[idOfSession(result.Session)]
-	if q == nil || q.state != Open || k.store.IsShut() {
-		wake()
-		return nil
-	}
-	if k.fleets[q.fleet.Name].waiters >= maxWaiters {
-		return fmt.Errorf("%d requests of the fleet are waiting for answers already (fixed limit)", maxWaiters)
-	}
-	w := &waiter{wake: wake}
-	w.timer = time.AfterFunc(result.Wait, func() {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		k.wakeLocked(q, w)
-	})
-	if q.waiters == nil {
-		q.waiters = map[*waiter]struct{}{}
-	}
-	q.waiters[w] = struct{}{}
-	k.countLocked(q.fleet.Name, func(c *counts) { c.waiters++ })
-	return nil
-}
-
-// EndWaits wakes all waiting requests. Further ones can wait until the store is shut.
-func (k *Keeper) EndWaits() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+// walkLocked yields each question. It releases the lock in between, so a question that comes or
+// goes meanwhile may be left out.
+func (k *Keeper) walkLocked(yield func(*question) bool) {
+	n := 0
 	for _, q := range k.live {
-		k.wakeAllLocked(q)
+		if !yield(q) {
+			return
+		}
+		n++
+		if n%walkStep == 0 {
+			k.mu.Unlock()
+			runtime.Gosched()
+			k.mu.Lock()
+		}
 	}
-}
-
-func (k *Keeper) wakeAllLocked(q *question) {
-	for w := range q.waiters {
-		k.wakeLocked(q, w)
-	}
-}
-
-func (k *Keeper) wakeLocked(q *question, w *waiter) {
-	if _, isWaiting := q.waiters[w]; !isWaiting {
-		return
-	}
-	delete(q.waiters, w)
-	k.countLocked(q.fleet.Name, func(c *counts) { c.waiters-- })
-	w.timer.Stop()
-	w.wake()
 }

@@ -47,6 +47,8 @@ type Keeper struct {
 	live       map[string]*question // by ID
 	fleets     map[string]counts
 	calls      int
+	waiters    map[string]waiterSet // by fleet
+	waiting    int                  // their number
 	unfollow   func()
 	isLoading  bool
 	loaded     chan struct{} // is closed when isLoading ends
@@ -62,6 +64,7 @@ type Keeper struct {
 	lines  limit.Log
 
 	// Atomic.
+	isStopping  atomic.Bool // written under mu
 	refusedKeys atomic.Int64
 	usedBytes   atomic.Int64 // a copy of ledger.total, whose lock may wait for the store
 }
@@ -73,6 +76,7 @@ func New(h *hub.Hub, s *store.Store, cfg Config) *Keeper {
 	k := &Keeper{
 		cfg: cfg, maxLive: maxLive, hub: h, store: s, life: context.Background(),
 		live: map[string]*question{}, fleets: map[string]counts{}, chores: map[chore]struct{}{},
+		waiters:  map[string]waiterSet{},
 		unfollow: func() {}, isLoading: true, loaded: make(chan struct{}),
 	}
 	k.lines = limit.Log{Count: 5, Interval: time.Minute}
@@ -131,11 +135,10 @@ type Stats struct {
 func (k *Keeper) Stats() Stats {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	s := Stats{RefusedKeys: k.refusedKeys.Load(), UsedBytes: k.usedBytes.Load(), BudgetBytes: k.cfg.BudgetBytes}
+	s := Stats{Waiting: int64(k.waiting), RefusedKeys: k.refusedKeys.Load(), UsedBytes: k.usedBytes.Load(), BudgetBytes: k.cfg.BudgetBytes}
 	for _, c := range k.fleets {
 		s.Open += int64(c.open)
 		s.Answered += int64(c.answered)
-		s.Waiting += int64(c.waiters)
 	}
 	return s
 }

@@ -32,7 +32,7 @@ const TooManyCalls = "too many requests for kept questions are waiting for the h
 type counts struct {
 	open, answered int
 	opening        int // new keys that are admitted, and may not be in the index yet
-	waiters, calls int
+	calls          int
 }
 
 func (c *counts) add(s State, n int) {

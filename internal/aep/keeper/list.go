@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -74,16 +75,37 @@ func (k *Keeper) listLive(ctx context.Context, q ListQuery, visit func(history.S
 func (k *Keeper) indexed(q ListQuery) (known []history.Stored, _ error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.isLoading {
-		return nil, errRestoring
-	}
-	for _, live := range k.live {
+	loaded := k.loaded
+	for live := range k.walkLocked {
 		isInFleet := q.Fleet == "" || live.fleet.Name == q.Fleet
 		if isInFleet && live.state == q.State && live.revision > q.After {
 			known = append(known, history.Stored{Fleet: live.fleet.Name, ID: live.id, Revision: live.revision})
 		}
 	}
+	if k.isLoading || k.loaded != loaded {
+		return nil, errRestoring
+	}
 	return known, k.failure
+}
+
+// OpenQuestion returns the attention.requested of a session, if that is an open question's own.
+// The buffers and the history may have lost it. It blocks.
+func (k *Keeper) OpenQuestion(f *hub.Fleet, session string) *aep.Event {
+	if !aep.IsKeptSession(session) {
+		return nil
+	}
+	q := k.find(idOfSession(session))
+	if q == nil || q.fleet != f {
+		return nil
+	}
+	ctx, cancel := k.context()
+	defer cancel()
+	r, err := k.read(ctx, f, q.id)
+	if err != nil || r.State != Open || k.hasMarker(r) { // after an error, the buffers may still have it
+		return nil
+	}
+	ev, _ := r.Requested() // it was checked when it was asked
+	return ev
 }
 
 // pager collects one page.

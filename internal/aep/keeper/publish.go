@@ -1,57 +1,87 @@
 package keeper
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
+	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
 // publish stores the events that the log may lack of a record, and then some acknowledgements.
 // It blocks. After an error, the question's timer tries again.
 func (k *Keeper) publish(f *hub.Fleet, r *Record, acks ...event) error {
-	q := k.find(r.ID)
-	if q == nil || q.nonce != r.Nonce { // the log has all that follows from the record
-		return k.store.AppendOwn(f, r.OwnSession(), r.textsOf(acks...))
-	}
-	q.publishing.Lock()
-	defer q.publishing.Unlock()
-	k.mu.Lock()
-	done := q.done
-	isOutdated := q.isDeleted && !r.Deleted
-	k.mu.Unlock()
-	if isOutdated { // its events would bring the texts back
-		return nil
-	}
-	if r.Purge && !done.isPurged {
-		if err := k.store.DeleteOwn(f, r.OwnSession()); err != nil {
-			return err
+	return k.publishAll(f, []*Record{r}, acks...)
+}
+
+// publishAll is publish for several records, which share their commits. Only a single one may have acks.
+func (k *Keeper) publishAll(f *hub.Fleet, records []*Record, acks ...event) error {
+	slices.SortFunc(records, func(a, b *Record) int { return strings.Compare(a.ID, b.ID) }) // the order of the locks
+	var purged []string
+	var events []store.OwnEvent
+	next := map[*question]progress{}
+	for _, r := range records {
+		q := k.find(r.ID)
+		if q == nil || q.nonce != r.Nonce { // the log has all that follows from the record
+			events = r.appendOwn(events, acks)
+			continue
 		}
-		done.isPurged = true
+		if _, isRepeated := next[q]; isRepeated {
+			continue
+		}
+		q.publishing.Lock()
+		defer q.publishing.Unlock()
+		k.mu.Lock()
+		done := q.done
+		isOutdated := q.isDeleted && !r.Deleted
+		k.mu.Unlock()
+		next[q] = done
+		if isOutdated { // its events would bring the texts back
+			continue
+		}
+		purges := r.Purge && !done.isPurged
+		if purges {
+			purged = append(purged, r.OwnSession())
+		}
+		missing := r.eventsAfter(max(r.Sent, done.sent), func(id string) bool { return !purges && isBuffered(f, r.OwnSession(), id) })
+		events = r.appendOwn(events, append(missing, acks...))
+		next[q] = progress{sent: max(done.sent, r.stage()), isPurged: done.isPurged || r.Purge}
 	}
-	events := append(missingEvents(f, r, max(r.Sent, done.sent)), acks...)
-	if err := k.store.AppendOwn(f, r.OwnSession(), r.textsOf(events...)); err != nil {
+	if err := k.store.DeleteOwn(f, purged); err != nil {
 		return err
 	}
-	done.sent = max(done.sent, r.stage())
+	if err := k.store.AppendOwn(f, events); err != nil {
+		return err
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if q.done != done {
-		q.done = done
-		k.scheduleLocked(q, time.Now().Add(noteAfter))
+	for q, done := range next {
+		if q.done != done {
+			q.done = done
+			k.scheduleLocked(q, time.Now().Add(noteAfter))
+		}
 	}
 	return nil
 }
 
-// missingEvents returns the events after a stage, except those that another node, or this one
-// before a restart, is seen to have stored.
-func missingEvents(f *hub.Fleet, r *Record, sent stage) (events []event) {
+func (r *Record) appendOwn(own []store.OwnEvent, events []event) []store.OwnEvent {
+	for _, e := range events {
+		own = append(own, store.OwnEvent{Session: r.OwnSession(), Text: r.textIn(r.OwnSession(), e)})
+	}
+	return own
+}
+
+// eventsAfter returns the events after a stage, except the stages whose last one isStored, as by
+// another node, or by this one before a restart.
+func (r *Record) eventsAfter(sent stage, isStored func(id string) bool) (events []event) {
 	if r.Deleted {
 		sent = max(sent, stageAnswered)
 	}
 	for s := sent + 1; s <= r.stage(); s++ {
-		if some := r.eventsOf(s); len(some) > 0 && !isBuffered(f, r.OwnSession(), r.eventID(some[len(some)-1].Seq)) {
+		if some := r.eventsOf(s); len(some) > 0 && !isStored(r.eventID(some[len(some)-1].Seq)) {
 			events = append(events, some...)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,12 +15,14 @@ import (
 
 // This file applies deletions and erasures to the records. The node that gets the request does so
 // before it answers. But that node may die after the marker, or be of a release without records.
-// So every node also applies each marker that it reads, and at a start all that the log still has.
+// So every node also applies the markers of the others, and at a start all that the log still has.
 
 const (
 	maxChores = 4096
-	// maxBlanking bounds the records of one session that are blanked at once, and share commits.
-	maxBlanking = 32
+	// A session's records are blanked in pages, which share their commits and their scans of the
+	// log. The events of a page have about twice its bytes.
+	blankPageBytes   = 128 << 10
+	blankRecordBytes = 1 << 10 // beside the attributes
 )
 
 // chore is a deletion to apply. Without a session it is an erasure, and the zero value stands for all.
@@ -29,64 +32,71 @@ type chore struct{ fleet, session string }
 // the session's marker is stored. It blocks. The count includes the records that were blank already,
 // because a chore may have been quicker.
 func (k *Keeper) DeleteSession(f *hub.Fleet, session string) (records int, _ error) {
-	return k.eachOfSession(f.Name, session, func(ctx context.Context, id string) error {
-		return k.blank(ctx, f, id, func(r *Record) bool { return r.Session == session || r.OwnSession() == session })
-	})
+	return k.blankSession(f, session, func(r *Record) bool { return r.Session == session || r.OwnSession() == session })
 }
 
-// blank blanks a record if isDeleted says so or a marker covers it, and has its events deleted.
-func (k *Keeper) blank(ctx context.Context, f *hub.Fleet, id string, isDeleted func(*Record) bool) error {
-	r, _, err := k.change(ctx, f, id, func(r *Record, now time.Time) (bool, error) {
-		if r.State == "" || r.Deleted || !isDeleted(r) {
-			return false, nil
-		}
-		r.blank(now)
-		return true, nil
-	})
-	if err != nil || r.State == "" {
-		return err
-	}
-	return k.publish(f, r)
-}
-
-// eachOfSession runs work for the records of a session that still have their texts in the store or
-// the log. It returns how many records the session has in all, and one of the errors.
-func (k *Keeper) eachOfSession(fleet, session string, work func(ctx context.Context, id string) error) (records int, _ error) {
+// blankSession blanks those of a session's records that isDeleted selects or a marker covers, and
+// deletes their events. It returns how many records the session has in all, and one of the errors.
+func (k *Keeper) blankSession(f *hub.Fleet, session string, isDeleted func(*Record) bool) (records int, failed error) {
 	if k.records == nil {
 		return 0, nil
 	}
-	var (
-		running sync.WaitGroup
-		slots   = make(chan struct{}, maxBlanking)
-		failed  = make(chan error, 1)
-		seen    = map[string]bool{} // by ID, because one that has been blanked may come again
-	)
-	visit := func(s history.Stored) bool {
-		if s.Revision == 0 {
+	var page []*Record
+	bytes := 0
+	seen := map[string]bool{} // by ID, because one that has been blanked may come again
+	err := k.visitSession(f.Name, session, func(s history.Stored) bool {
+		if s.Revision == 0 || k.isErased(s) {
 			return true
 		}
 		seen[s.ID] = true
-		if r, err := Decode(s); err == nil && r.Deleted && !r.Purge {
+		r, err := Decode(s)
+		failed = cmp.Or(failed, err)
+		if err != nil || (r.Deleted && !r.Purge) {
 			return true
 		}
-		slots <- struct{}{}
-		running.Go(func() {
-			defer func() { <-slots }()
-			ctx, cancel := k.context()
-			defer cancel()
-			if err := work(ctx, s.ID); err != nil {
-				select {
-				case failed <- err:
-				default:
-				}
-			}
-		})
+		page = append(page, r)
+		bytes += len(r.Attributes) + blankRecordBytes
+		if bytes >= blankPageBytes {
+			failed = cmp.Or(failed, k.blankPage(f, page, isDeleted))
+			page, bytes = nil, 0
+		}
 		return true
+	})
+	return len(seen), cmp.Or(unlessAbsent(err), k.blankPage(f, page, isDeleted), failed)
+}
+
+func (k *Keeper) blankPage(f *hub.Fleet, page []*Record, isDeleted func(*Record) bool) error {
+	ctx, cancel := k.context()
+	defer cancel()
+	var running sync.WaitGroup
+	errs := make([]error, len(page))
+	for i, r := range page {
+		running.Go(func() { page[i], errs[i] = k.blank(ctx, f, r, isDeleted) })
 	}
-	err := k.visitSession(fleet, session, visit)
 	running.Wait()
-	close(failed)
-	return len(seen), cmp.Or(unlessAbsent(err), <-failed)
+	page = slices.DeleteFunc(page, func(r *Record) bool { return r == nil || r.State == "" })
+	return cmp.Or(k.publishAll(f, page), cmp.Or(errs...))
+}
+
+// blank returns the record afterwards, or nil with an error. It first tries to replace the listed
+// version, which saves a read, and leaves the events to the page.
+func (k *Keeper) blank(ctx context.Context, f *hub.Fleet, listed *Record, isDeleted func(*Record) bool) (*Record, error) {
+	decide := func(r *Record, now time.Time) (bool, error) {
+		if r.State != "" && !r.Deleted && isDeleted(r) {
+			r.blank(now)
+		}
+		return r.scrubs, nil
+	}
+	now := time.Now()
+	k.lapse(listed, now)
+	if changed, _ := decide(listed, now); changed && !k.store.Restoring() {
+		k.addProgress(listed)
+		if k.write(ctx, f, listed) == nil {
+			return listed, nil
+		}
+	}
+	r, _, err := k.change(ctx, f, listed.ID, decide)
+	return r, err
 }
 
 func (k *Keeper) visitSession(fleet, session string, visit func(history.Stored) bool) error {
@@ -120,8 +130,20 @@ func (k *Keeper) hasMarker(r *Record) bool {
 	return follows(r.Session) || follows(r.OwnSession())
 }
 
-// OnDeletion must be called for each deletion marker that the log brings. It does not block.
-func (k *Keeper) OnDeletion(fleet, session string) { k.addChore(chore{fleet, session}) }
+// OnDeletion must be called for each deletion marker, unless DeleteSession has succeeded for it or
+// is about to be called. It does not block.
+func (k *Keeper) OnDeletion(fleet, session string) {
+	if !aep.IsKeptSession(session) || !k.isBlank(idOfSession(session)) { // or the marker follows from the record
+		k.addChore(chore{fleet, session})
+	}
+}
+
+func (k *Keeper) isBlank(id string) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	q := k.live[id]
+	return q != nil && q.isDeleted
+}
 
 // eraOf returns the history.Stored.Era of a fleet's records.
 func (k *Keeper) eraOf(fleet string) int64 {
@@ -136,7 +158,7 @@ func (k *Keeper) isErased(s history.Stored) bool { return s.Era < k.eraOf(s.Flee
 
 func (k *Keeper) onErasure(e hub.Erasure) {
 	k.mu.Lock()
-	for _, q := range k.live {
+	for q := range k.walkLocked {
 		if q.fleet == e.Fleet {
 			k.dropLocked(q)
 		}
@@ -164,7 +186,11 @@ func (k *Keeper) HoldsFleet(fleet string, until time.Time) (found bool, _ error)
 	if _, hasRecords := charges[fleet]; !hasRecords {
 		return false, unlessAbsent(err)
 	}
-	err = k.records.List(k.life, history.RecordQuery{Fleet: fleet}, func(s history.Stored) bool {
+	return k.holdsRecord(fleet, until)
+}
+
+func (k *Keeper) holdsRecord(fleet string, until time.Time) (found bool, _ error) {
+	err := k.records.List(k.life, history.RecordQuery{Fleet: fleet}, func(s history.Stored) bool {
 		r, err := Decode(s)
 		found = !k.isErased(s) && (err != nil || !r.Asked.After(until))
 		return !found
@@ -222,9 +248,7 @@ func (k *Keeper) do(c chore) error {
 	if f == nil { // it has been erased since
 		return nil
 	}
-	_, err := k.eachOfSession(c.fleet, c.session, func(ctx context.Context, id string) error {
-		return k.blank(ctx, f, id, func(*Record) bool { return false })
-	})
+	_, err := k.blankSession(f, c.session, func(*Record) bool { return false })
 	return err
 }
 
@@ -235,12 +259,15 @@ func (k *Keeper) applyAllMarkers() (failed error) {
 		return unlessAbsent(err)
 	}
 	for fleet := range fleets {
-		failed = cmp.Or(failed, k.Erase(fleet))
-		isHeld, err := k.HoldsFleet(fleet, time.Now())
+		isHeld := k.eraOf(fleet) == 0
+		if !isHeld {
+			failed = cmp.Or(failed, k.Erase(fleet))
+			isHeld, err = k.holdsRecord(fleet, time.Now())
+			failed = cmp.Or(failed, err)
+		}
 		if isHeld {
 			k.hub.KeepName(fleet, 0)
 		}
-		failed = cmp.Or(failed, err)
 	}
 	for fleet, sessions := range k.journal.Deletions() {
 		if _, hasRecords := fleets[fleet]; !hasRecords {

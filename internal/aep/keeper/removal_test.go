@@ -1,6 +1,7 @@
 package keeper_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -165,5 +166,37 @@ func TestAFleetWithOnlyRecordsIsKnown(t *testing.T) {
 		wantEqual(t, "an unknown fleet", read(n.send("plain", "DELETE /fleets?fleet=green", "")).Status, "409")
 		wantEqual(t, "erasure", read(n.send("plain", "DELETE /fleets?fleet=blue", "")).Status, "200")
 		wantEqual(t, "records", len(n.stored()), 0)
+	})
+}
+
+// Covers R5026.
+func TestTheQuestionsOfADeletedSessionShareTheirCommits(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		const count = 300
+		for i := range count {
+			n.want(fmt.Sprint("k", i), "open")
+		}
+		n.pass(time.Minute)
+		reads, appends := n.file.reads.Load(), n.file.appends.Load()
+		w := n.send("admin", "DELETE /sessions?session=job", "")
+		n.pass(time.Minute)
+		wantParts(t, w.Text(), `"kept_questions":300`)
+		wantEqual(t, "reads", n.file.reads.Load(), reads)
+		wantEqual(t, "commits: the marker, and two for each page", n.file.appends.Load()-appends, 7)
+		log := n.log()
+		wantEqual(t, "events, those of the withdrawals", len(log), 2*count)
+		wantEqual(t, "a text in the log", strings.Contains(fmt.Sprint(log), "SECRET"), false)
+		wantEqual(t, "the keeper is idle", n.Keeper.IsIdle(), true)
+	})
+}
+
+func TestAStartReadsTheChargesOfAllFleetsOnce(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.want("k", "open")
+		n = n.restart(&file{})
+		alone := n.file.charges.Load()
+		n.wantAs("red", "k", "open")
+		n = n.restart(&file{})
+		wantEqual(t, "reads with a second fleet", n.file.charges.Load(), alone)
 	})
 }

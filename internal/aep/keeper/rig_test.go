@@ -53,11 +53,13 @@ type node struct {
 // file is a history.db with faults.
 type file struct {
 	*historystore.Log
-	isOlder      bool                   // it knows no records, like an older release
-	losesAcks    atomic.Bool            // a swap happens, and reports an error
-	revisits     atomic.Bool            // a session's records come twice, as in a cluster after a change
-	afterRead    atomic.Pointer[func()] // runs once, after a record has been read
-	swaps, reads atomic.Int64
+	maxBytes         int64                  // of the log, or 0
+	isOlder          bool                   // it knows no records, like an older release
+	losesAcks        atomic.Bool            // a swap happens, and reports an error
+	revisits         atomic.Bool            // a session's records come twice, as in a cluster after a change
+	afterRead        atomic.Pointer[func()] // runs once, after a record has been read
+	swaps, reads     atomic.Int64
+	charges, appends atomic.Int64
 }
 
 type faultyRecords struct {
@@ -81,6 +83,16 @@ func (r faultyRecords) Get(ctx context.Context, fleet, id string) (history.Store
 		(*then)()
 	}
 	return s, err
+}
+
+func (r faultyRecords) Charges(ctx context.Context) (map[string]int64, error) {
+	r.file.charges.Add(1)
+	return r.inner.Charges(ctx)
+}
+
+func (f *file) AppendEach(ctx context.Context, batches []history.NewBatch) (uint64, error) {
+	f.appends.Add(1)
+	return f.Log.AppendEach(ctx, batches)
 }
 
 func (r faultyRecords) Swap(ctx context.Context, next history.Stored) (uint64, error) {
@@ -109,7 +121,7 @@ func withNode(t *testing.T, test func(*testing.T, *node)) {
 // start opens the file, which it polls for other nodes' writes at an interval.
 func start(t *testing.T, path string, f *file, poll time.Duration) *node {
 	t.Helper()
-	log, err := historystore.Open(historystore.Config{Path: path, NoSync: true, PollInterval: poll, UpkeepInterval: time.Minute})
+	log, err := historystore.Open(historystore.Config{Path: path, MaxBytes: f.maxBytes, NoSync: true, PollInterval: poll, UpkeepInterval: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -120,7 +120,7 @@ func (k *Keeper) review(q *question) error {
 	case r.owesEvents() && mayTakeOver:
 		return k.publish(q.fleet, r)
 	case lacksCard && r.isLive():
-		return k.store.AppendOwn(q.fleet, r.OwnSession(), r.Events())
+		return k.store.AppendOwn(q.fleet, r.appendOwn(nil, r.eventsAfter(0, func(string) bool { return false })))
 	}
 	return nil
 }
@@ -134,28 +134,21 @@ func (k *Keeper) sweep() {
 		k.sweeper = nil
 		return
 	}
-	k.sweeper.Reset(sweepEvery)
+	defer k.sweeper.Reset(sweepEvery)
 	now := time.Now()
 	shown := 0
-	for _, q := range k.live {
-		mayShow := isLive(q.state) && shown < maxShownAgain && now.Sub(q.shownAgain) >= showAgainEvery
+	for q := range k.walkLocked {
+		mayShow := isLive(q.state) && q.recent == nil && shown < maxShownAgain && now.Sub(q.shownAgain) >= showAgainEvery
 		switch {
 		case q.approver != nil && k.hub.Auth.IsRevoked(*q.approver):
 			k.enqueueLocked(q)
-		case mayShow && !q.due.Before(q.expires) && !k.store.Restoring() && !q.hasCard():
+		case mayShow && !k.store.Restoring() && !q.fleet.Summaries.IsUnended(sessionOf(q.id)):
 			q.lacksCard = true
 			q.shownAgain = now
 			shown++
 			k.enqueueLocked(q)
 		}
 	}
-}
-
-// hasCard reports whether a reader of this node would find the question and its text.
-func (q *question) hasCard() bool {
-	session := sessionOf(q.id)
-	needsBuffer := q.isLarge && q.state == Open
-	return q.fleet.Summaries.IsUnended(session) && (!needsBuffer || q.fleet.FirstEvent(session) != nil)
 }
 
 func sleep(ctx context.Context, d time.Duration) {

@@ -20,8 +20,9 @@ import (
 
 // LastEvents returns the body of GET /sessions/events: a page of a session's latest events. If
 // several fleets have a session of that name, the events come from the first fleet that has a
-// matching one, and the body names the other fleets (R671).
-func (s *Queries) LastEvents(queue *Queue, name string, q Query) ([]byte, error) {
+// matching one, and the body names the other fleets (R671). kept returns an event that is kept
+// elsewhere, or nil.
+func (s *Queries) LastEvents(queue *Queue, name string, q Query, kept func(*hub.Fleet, string) *aep.Event) ([]byte, error) {
 	queue.reading.Lock()
 	defer queue.reading.Unlock()
 	next := PageToken{cursor: cmp.Or(q.Resume.cursor, s.store.Head())}
@@ -40,9 +41,13 @@ func (s *Queries) LastEvents(queue *Queue, name string, q Query) ([]byte, error)
 		if err == nil {
 			err = s.collect(queue, &p, f, table, name)
 		}
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, err
+		}
+		if ev := kept(f, name); ev != nil && p.Filter.Match(ev) {
+			p.add(ev, p.upTo)
+		}
+		switch {
 		case len(p.events) == 0:
 		case len(found.events) == 0:
 			found = p

@@ -8,23 +8,33 @@ import (
 // This file serves the sessions whose emitter is the relay. Its methods need a history, and block.
 // They pass no admission window, so the caller bounds the number of calls.
 
-// AppendOwn stores events of one session as a batch, and waits until they are in memory. They
+// OwnEvent is an event that the relay has written itself.
+type OwnEvent struct {
+	Session string
+	Text    []byte
+}
+
+// AppendOwn stores events as a batch, and waits until they are in memory. They
 // count as stamped in every fleet.
-func (s *Store) AppendOwn(f *hub.Fleet, session string, texts [][]byte) error {
-	records := make([]history.Record, len(texts))
-	for i, text := range texts {
-		records[i] = history.Record{Kind: history.KindEvent, Stamp: history.StampedHolder, Fleet: f.Name, Session: session, Text: text}
+func (s *Store) AppendOwn(f *hub.Fleet, events []OwnEvent) error {
+	records := make([]history.Record, len(events))
+	for i, e := range events {
+		records[i] = history.Record{Kind: history.KindEvent, Stamp: history.StampedHolder, Fleet: f.Name, Session: e.Session, Text: e.Text}
 	}
 	if err := s.submitOwn(f, records); err != nil {
 		return err
 	}
-	s.ingested.Add(int64(len(texts)))
+	s.ingested.Add(int64(len(events)))
 	return nil
 }
 
-// DeleteOwn deletes a session, and waits until it has left memory.
-func (s *Store) DeleteOwn(f *hub.Fleet, session string) error {
-	return s.submitOwn(f, []history.Record{{Kind: history.KindDelete, Fleet: f.Name, Session: session}})
+// DeleteOwn deletes sessions, and waits until they have left memory.
+func (s *Store) DeleteOwn(f *hub.Fleet, sessions []string) error {
+	markers := make([]history.Record, len(sessions))
+	for i, session := range sessions {
+		markers[i] = history.Record{Kind: history.KindDelete, Fleet: f.Name, Session: session}
+	}
+	return s.submitOwn(f, markers)
 }
 
 func (s *Store) submitOwn(f *hub.Fleet, records []history.Record) error {

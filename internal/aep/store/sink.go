@@ -158,6 +158,8 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		k.s.hub.PackRestored()
 	}
 	k.derived.BeforeBatch(records[0].After)
+	deleted := hub.Deletions{}
+	defer deleted.Withdraw(k.s.hub.Events)
 	var f, noted *hub.Fleet
 	for i := range records {
 		r := &records[i]
@@ -188,8 +190,8 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		}
 		if r.Kind == history.KindDelete {
 			k.derived.BeforeDeletion(f, r)
-			k.s.hub.DropSession(f, r.Session, summary.PlaceOf(r.After))
-			if tell := k.s.hooks.OnDeletion; tell != nil {
+			deleted.Add(f, r.Session, summary.PlaceOf(r.After))
+			if tell := k.s.hooks.OnDeletion; tell != nil && !r.InCommit {
 				tell(f.Name, strings.Clone(r.Session))
 			}
 			continue

@@ -139,10 +139,7 @@ func (m *boundary) isAskedBefore(ev *aep.Event) bool { return PositionOf(m.event
 
 func (m *boundary) hasData() bool { return m.event != nil && m.event.HasData() }
 
-func isLarge(question *aep.Event) bool { return IsLarge(len(question.Text())) }
-
-// IsLarge reports whether a summary lacks the text of a question whose event has that size.
-func IsLarge(bytes int) bool { return bytes > maxQuestionBytes }
+func isLarge(question *aep.Event) bool { return len(question.Text()) > maxQuestionBytes }
 
 // names returns the facts that a reader may show with a question that lacks its own.
 func (f *facts) names() [4]string { return [...]string{f.project, f.person, f.title, f.label} }

@@ -157,3 +157,12 @@ func TestARenewableTokenDoesNotRetryAnotherAskersKey(t *testing.T) {
 		wantCause(t, d.askKept("k").fails("unauthorized"), "another asker")
 	})
 }
+
+// Covers R5016 and R5073.
+func TestARefusedWaitEndsNoAsk(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		open, refused := scriptedOpen(time.Now().Add(day)), scriptedReply{http.StatusTooManyRequests, "too many requests wait for answers"}
+		d, _ := team.script(nil, open, refused, open, refused, scriptedAllow)
+		d.askKept("k").wantAnswer(allowedByAlice)
+	})
+}

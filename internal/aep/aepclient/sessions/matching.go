@@ -160,6 +160,10 @@ func startsSubagentRun(e render.Event) bool {
 // fetchLast returns up to n of a session's last events that match a filter, oldest first.
 func fetchLast(ctx context.Context, r *client.Relay, s Session, filter string, n int, capture string) ([]json.RawMessage, error) {
 	query := url.Values{"session": {s.Name}, "fleet": {cmp.Or(s.Fleet, "default")}, "filter": {filter}, "last": {strconv.Itoa(n)}, "capture": {capture}}
+	return fetchEvents(ctx, r, query)
+}
+
+func fetchEvents(ctx context.Context, r *client.Relay, query url.Values) ([]json.RawMessage, error) {
 	body, err := ask(ctx, r, http.MethodGet, "/sessions/events", query, noRoute)
 	if err != nil {
 		return nil, err

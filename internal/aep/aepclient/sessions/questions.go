@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/publish"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -80,6 +81,13 @@ func questionFilter(session string) string {
 // replay passes on the session's events of a finite stream, with its duplicates. take borrows
 // the text until it returns.
 func replay(ctx context.Context, r *client.Relay, s selection, take func(text []byte)) error {
+	if aep.IsKeptSession(s.session) { // only this route also reads the question's record
+		texts, err := fetchEvents(ctx, r, url.Values{"session": {s.session}, "filter": s.query["filter"]})
+		for _, text := range texts {
+			take(text)
+		}
+		return err
+	}
 	takeOwn := func(text []byte) {
 		if e, _ := render.Parse(text); publish.FitsFilter(s.session) || e.Session == s.session {
 			take(text)

@@ -108,9 +108,9 @@ func Open(cfg Config) (*Log, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.readMark()
-	l.tryRaise(ctx) // also marks a loss; every later write tries again
-	_ = l.retain(ctx)                                // before the recovery; upkeep retries and logs a failure
-	_ = (&forgetter{log: l}).run(ctx)                // likewise
+	l.tryRaise(ctx)                   // also marks a loss; every later write tries again
+	_ = l.retain(ctx)                 // before the recovery; upkeep retries and logs a failure
+	_ = (&forgetter{log: l}).run(ctx) // likewise
 	l.room.Store(l.db.Room())
 	go l.upkeep(ctx)
 	return l, nil

@@ -106,6 +106,15 @@ func (r *records) scrub(ctx context.Context) error {
 	if err := errors.Join(wantedErr, doneErr); err != nil || wanted <= done {
 		return err
 	}
+	// While sessions are being deleted, the eraser's passes do the same. One follows the last of them.
+	var deletions int64
+	err := l.db.Read(func(c *sqldb.Conn) (err error) {
+		deletions, err = c.Int("SELECT count(*) FROM deletions")
+		return err
+	})
+	if err != nil || deletions > 0 {
+		return err
+	}
 	if err := l.scrub(ctx); err != nil {
 		return err
 	}
