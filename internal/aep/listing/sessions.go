@@ -130,6 +130,9 @@ func (r *lister) describe(l listed) listed {
 // buffersOf returns those of a fleet's buffers that may have a matching event.
 func (r *lister) buffersOf(f *hub.Fleet) []session.Info {
 	all := f.Buffers.List()
+	if names := r.Filter.Sessions(); len(names) == 1 {
+		return slices.DeleteFunc(all, func(info session.Info) bool { return info.Name != names[0] })
+	}
 	if len(r.known) > len(all)/2 { // the previous list has read most of them
 		return all
 	}

@@ -343,6 +343,14 @@ type LastWrite struct {
 func (t *Table) Each(filter *aep.Filter, onlyWaiting bool, visit func(LastWrite)) (batch uint64, millis int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if names := filter.Sessions(); names != nil && len(names) < len(t.byName) {
+		for _, name := range names {
+			if m := t.byName[name]; m != nil && (m.waits() || !onlyWaiting) && filter.MatchCommon(m.name, m.common) {
+				visit(m.lastWrite())
+			}
+		}
+		return t.forgottenBatch, t.forgottenMillis
+	}
 	for _, p := range t.people {
 		for _, l := range p.all() {
 			for m := l.newest; m != nil && (m.waits() || !onlyWaiting); m = m.older {
