@@ -190,6 +190,31 @@ func TestAnOpenQuestionsTextOutlastsItsEvents(t *testing.T) {
 	})
 }
 
+// A cluster's bucket can be down while its log works. Covers R5023.
+func TestSlowRecordsDelayOnlyTheEventsThatNeedThem(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		unbuffered := n.open("first")
+		var buffered event
+		for i := range 10 {
+			buffered = n.open(fmt.Sprint("k", i))
+		}
+		n.publish("ci", aeptest.StartOf("a", "ordinary"))
+		n.pass(time.Minute)
+		get := func(session string) *aeptest.Wire { return n.send("ada", "GET /sessions/events?session="+session, "") }
+
+		reads := n.file.reads.Load()
+		wantParts(t, get(buffered.Session).Text(), buffered.text)
+		wantEqual(t, "reads for a question that has its buffer", n.file.reads.Load(), reads)
+
+		n.file.afterRead.Store(new(func() { time.Sleep(time.Second) }))
+		slow := get(unbuffered.Session)
+		wantEqual(t, "the response during the read", slow.Text(), "")
+		wantParts(t, get("ordinary").Text(), "session.started")
+		n.pass(time.Second)
+		wantParts(t, slow.Text(), unbuffered.text)
+	})
+}
+
 // version1 is a record as it was first stored.
 const version1 = `{"v":1,"state":"taken","session":"job","key":"k","nonce":"N","asker":"plain","boot":"B","batch":1,"agent":"a","capture":"full",` +
 	`"attributes":{"x":1},"owner":"ada","from":["ada"],"data":{"kind":"input","prompt":"Which?"},"digest":"d","asked":"2026-01-01T00:00:00Z",` +

@@ -88,24 +88,24 @@ func (k *Keeper) indexed(q ListQuery) (known []history.Stored, _ error) {
 	return known, k.failure
 }
 
-// OpenQuestion returns the attention.requested of a session, if that is an open question's own.
-// The buffers and the history may have lost it. It blocks.
-func (k *Keeper) OpenQuestion(f *hub.Fleet, session string) *aep.Event {
+// LostQuestion returns the attention.requested of an open question's own session, and its fleet,
+// if that is one of fleets and its buffer lacks the event. The history may lack it too. It blocks.
+func (k *Keeper) LostQuestion(fleets []*hub.Fleet, session string) (*hub.Fleet, *aep.Event) {
 	if !aep.IsKeptSession(session) {
-		return nil
+		return nil, nil
 	}
 	q := k.find(idOfSession(session))
-	if q == nil || q.fleet != f {
-		return nil
+	if q == nil || !slices.Contains(fleets, q.fleet) || isBuffered(q.fleet, session, (&Record{Nonce: q.nonce}).questionID()) {
+		return nil, nil
 	}
 	ctx, cancel := k.context()
 	defer cancel()
-	r, err := k.read(ctx, f, q.id)
-	if err != nil || r.State != Open || k.hasMarker(r) { // after an error, the buffers may still have it
-		return nil
+	r, err := k.read(ctx, q.fleet, q.id)
+	if err != nil || r.State != Open || k.hasMarker(r) { // after an error, the history may still have it
+		return nil, nil
 	}
 	ev, _ := r.Requested() // it was checked when it was asked
-	return ev
+	return q.fleet, ev
 }
 
 // pager collects one page.

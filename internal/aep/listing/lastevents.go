@@ -20,9 +20,9 @@ import (
 
 // LastEvents returns the body of GET /sessions/events: a page of a session's latest events. If
 // several fleets have a session of that name, the events come from the first fleet that has a
-// matching one, and the body names the other fleets (R671). kept returns an event that is kept
-// elsewhere, or nil.
-func (s *Queries) LastEvents(queue *Queue, name string, q Query, kept func(*hub.Fleet, string) *aep.Event) ([]byte, error) {
+// matching one, and the body names the other fleets (R671). kept is nil, or one more event of
+// the session in the fleet keptIn.
+func (s *Queries) LastEvents(queue *Queue, name string, q Query, keptIn *hub.Fleet, kept *aep.Event) ([]byte, error) {
 	queue.reading.Lock()
 	defer queue.reading.Unlock()
 	next := PageToken{cursor: cmp.Or(q.Resume.cursor, s.store.Head())}
@@ -44,8 +44,8 @@ func (s *Queries) LastEvents(queue *Queue, name string, q Query, kept func(*hub.
 		if err != nil {
 			return nil, err
 		}
-		if ev := kept(f, name); ev != nil && p.Filter.Match(ev) {
-			p.add(ev, p.upTo)
+		if kept != nil && f == keptIn && p.Filter.Match(kept) {
+			p.add(kept, p.upTo)
 		}
 		switch {
 		case len(p.events) == 0:
