@@ -70,10 +70,11 @@ func (s *Surface) findAndDelete(x *serve.Exchange, g *auth.Grant, d *deletion) {
 
 // deleteDurably stores the marker, and then blanks the session's kept questions.
 func (s *Surface) deleteDurably(w *worker, x *serve.Exchange, d *deletion) {
+	end := s.keeper.BeginDeletion(d.fleet.Name, d.session)
 	answer := func(erasure string, err error) {
+		end(err)
 		w.OnLoop(func() {
 			if err != nil {
-				s.keeper.OnDeletion(d.fleet.Name, d.session) // the marker may be stored
 				d.log.Warn("session deletion not confirmed", "error", err)
 				unavailable(x, err.Error())
 				return
@@ -97,6 +98,7 @@ func (s *Surface) deleteDurably(w *worker, x *serve.Exchange, d *deletion) {
 		}
 	})
 	if err != nil {
+		end(err)
 		unavailable(x, err.Error())
 	}
 }

@@ -58,6 +58,7 @@ type Keeper struct {
 	workers    int
 	chores     map[chore]struct{}
 	doesChores bool
+	deleting   map[chore]int // the requests of BeginDeletion
 
 	// Each has its own lock.
 	ledger ledger
@@ -76,7 +77,7 @@ func New(h *hub.Hub, s *store.Store, cfg Config) *Keeper {
 	k := &Keeper{
 		cfg: cfg, maxLive: maxLive, hub: h, store: s, life: context.Background(),
 		live: map[string]*question{}, fleets: map[string]counts{}, chores: map[chore]struct{}{},
-		waiters:  map[string]waiterSet{},
+		waiters: map[string]waiterSet{}, deleting: map[chore]int{},
 		unfollow: func() {}, isLoading: true, loaded: make(chan struct{}),
 	}
 	k.lines = limit.Log{Count: 5, Interval: time.Minute}

@@ -15,7 +15,7 @@ import (
 
 // This file applies deletions and erasures to the records. The node that gets the request does so
 // before it answers. But that node may die after the marker, or be of a release without records.
-// So every node also applies the markers of the others, and at a start all that the log still has.
+// So every node also applies each other marker that it reads, and at a start all that the log has.
 
 const (
 	maxChores = 4096
@@ -130,19 +130,44 @@ func (k *Keeper) hasMarker(r *Record) bool {
 	return follows(r.Session) || follows(r.OwnSession())
 }
 
-// OnDeletion must be called for each deletion marker, unless DeleteSession has succeeded for it or
-// is about to be called. It does not block.
-func (k *Keeper) OnDeletion(fleet, session string) {
-	if !aep.IsKeptSession(session) || !k.isBlank(idOfSession(session)) { // or the marker follows from the record
-		k.addChore(chore{fleet, session})
+// BeginDeletion announces a request that stores a marker and then calls DeleteSession, so that no
+// chore does the same work beside it. The request must call end with its outcome. Neither blocks.
+func (k *Keeper) BeginDeletion(fleet, session string) (end func(error)) {
+	c := chore{fleet, session}
+	count := func(n int) {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.deleting[c] += n
+		if k.deleting[c] == 0 {
+			delete(k.deleting, c)
+		}
+	}
+	count(1)
+	return func(err error) {
+		count(-1)
+		if err != nil { // the marker may be stored
+			k.addChore(c)
+		}
 	}
 }
 
-func (k *Keeper) isBlank(id string) bool {
+// OnDeletion must be called for each deletion marker that the log brings. It does not block.
+func (k *Keeper) OnDeletion(fleet, session string) {
+	if c := (chore{fleet, session}); !k.isUnderWay(c) {
+		k.addChore(c)
+	}
+}
+
+// isUnderWay reports whether a request applies a deletion, or its marker follows from a blank record.
+func (k *Keeper) isUnderWay(c chore) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	q := k.live[id]
-	return q != nil && q.isDeleted
+	if aep.IsKeptSession(c.session) {
+		if q := k.live[idOfSession(c.session)]; q != nil && q.isDeleted {
+			return true
+		}
+	}
+	return k.deleting[c] > 0
 }
 
 // eraOf returns the history.Stored.Era of a fleet's records.

@@ -99,6 +99,20 @@ func TestADeletionCountsEachRecordOnce(t *testing.T) {
 }
 
 // Covers R5026.
+func TestADeletionThatIsStoredAfterItsTimeoutIsApplied(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		questions := n.askInEachState()
+		n.file.stalls.Store(true)
+		w := n.send("admin", "DELETE /sessions?session=job", "")
+		for range 60 {
+			n.pass(time.Second)
+		}
+		wantEqual(t, "the response", read(w).Status, "503")
+		n.wantDeleted(questions)
+	})
+}
+
+// Covers R5026.
 func TestADeletionOnAnOlderNodeIsAppliedAtOnce(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.stop()

@@ -57,6 +57,7 @@ type file struct {
 	isOlder          bool                   // it knows no records, like an older release
 	losesAcks        atomic.Bool            // a swap happens, and reports an error
 	revisits         atomic.Bool            // a session's records come twice, as in a cluster after a change
+	stalls           atomic.Bool            // the next append outlasts its request
 	afterRead        atomic.Pointer[func()] // runs once, after a record has been read
 	swaps, reads     atomic.Int64
 	charges, appends atomic.Int64
@@ -92,6 +93,9 @@ func (r faultyRecords) Charges(ctx context.Context) (map[string]int64, error) {
 
 func (f *file) AppendEach(ctx context.Context, batches []history.NewBatch) (uint64, error) {
 	f.appends.Add(1)
+	if f.stalls.Swap(false) {
+		time.Sleep(2 * history.DefaultWait)
+	}
 	return f.Log.AppendEach(ctx, batches)
 }
 

@@ -191,7 +191,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		if r.Kind == history.KindDelete {
 			k.derived.BeforeDeletion(f, r)
 			deleted.Add(f, r.Session, summary.PlaceOf(r.After))
-			if tell := k.s.hooks.OnDeletion; tell != nil && !r.InCommit {
+			if tell := k.s.hooks.OnDeletion; tell != nil {
 				tell(f.Name, strings.Clone(r.Session))
 			}
 			continue
