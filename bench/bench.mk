@@ -121,7 +121,7 @@ bench-history: build $(NATS)
 
 # The base is the previous release, where internal/testrig/released keeps it. Neither relay has
 # profile-guided optimization. RESTART_FLAGS='--size 64MiB --large-size 640MiB' is quicker.
-RESTART_BASE ?= bench/out/released/2361160497f1e5e17beda6eac91ac29e119fbffe-$(shell $(GO) env GOOS)-$(shell $(GO) env GOARCH)/sluice
+RESTART_BASE ?= bench/out/released/03a7febe760445cad7fcbab98e940d08cc9644a8-$(shell $(GO) env GOOS)-$(shell $(GO) env GOARCH)/sluice
 RESTART_FLAGS ?=
 
 .PHONY: bench-restart

@@ -2,6 +2,7 @@ package clients
 
 import (
 	"maps"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,7 +13,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrig/released"
 )
 
 const (
@@ -273,14 +273,16 @@ func TestAKeptQuestionNamesWhatIsMissing(t *testing.T) {
 }
 
 // Covers R5074.
-func TestAnOldReleaseKeepsNoQuestions(t *testing.T) {
+func TestARelayWithoutTheRouteKeepsNoQuestions(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {
-		team.program = released.Program(t, released.V1120)
 		team.start()
-		alice := team.join("alice", object{"timeout": neverMillis})
+		g := team.startGateway()
+		alice := team.joinThrough(g, "alice", object{"timeout": neverMillis})
 		for range 2 { // before and after another connection has worked
+			g.answer(http.StatusNotFound, "not found")
 			wantCause(t, alice.askKept("k").fails("refused/unsupported"), "upgrade")
 			alice.begin("withdraw", object{"session": "job", "key": "k"}).fails("refused/unsupported")
+			g.pass()
 			alice.emit("job", "progress.status")
 			alice.do("flush", nil)
 		}

@@ -32,6 +32,7 @@ const (
 
 // recentReleases are the previous release and those back to 1.3.0.
 var recentReleases = []struct{ version, commit string }{
+	{"1.13.0", released.V1130},
 	{"1.12.0", released.V1120},
 	{"1.11.0", released.V1110},
 	{"1.10.0", released.V1100},

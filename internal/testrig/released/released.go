@@ -30,10 +30,11 @@ const (
 	V1100 = "132955ee788e276a0d4c7039b55d856031eb7c3e"
 	V1110 = "6f481e58fa218295e6b4656ed04fb01315746e01"
 	V1120 = "2361160497f1e5e17beda6eac91ac29e119fbffe"
+	V1130 = "03a7febe760445cad7fcbab98e940d08cc9644a8"
 
 	// Previous is the only release that must run beside this version, or after it.
 	// RESTART_BASE in bench/bench.mk names it too.
-	Previous = V1120
+	Previous = V1130
 )
 
 // marker is in the names of the tests that "make test" skips.

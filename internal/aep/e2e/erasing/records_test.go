@@ -30,7 +30,7 @@ func (n *node) withRecords(use func(history.Records)) (boot string) {
 // Covers R5001, R5003 and R5005.
 func TestAnOldReleaseKeepsRestoresAndErasesRecords(t *testing.T) {
 	t.Parallel()
-	old := released.Program(t, released.V1120)
+	old := released.Program(t, released.Previous)
 	n := newNode(t, withHistory).start(old)
 	fill := func(records history.Records) {
 		for fleet, mark := range map[string]string{"acme": formerMark, "stays": otherMark} {

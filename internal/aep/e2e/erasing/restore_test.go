@@ -83,7 +83,7 @@ func TestRestoreVoidsLiveQuestions(t *testing.T) {
 // Covers R5001 and R5005.
 func TestAnOldReleaseNeitherLosesAnAllowNorRepeatsItsTake(t *testing.T) {
 	t.Parallel()
-	old := released.Program(t, released.V1120)
+	old := released.Program(t, released.Previous)
 	n := newNode(t, withHistory).start(program)
 	goBack := func() {
 		n.start(old).publish("acme", formerMark)

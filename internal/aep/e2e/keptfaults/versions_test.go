@@ -2,7 +2,6 @@ package keptfaults
 
 import (
 	"fmt"
-	"net/http"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/testrig/released"
@@ -62,9 +61,6 @@ func upgradeAndGoBack(t *testing.T, w *world) {
 	a := w.join(previous)
 	b := w.join(previous)
 	j := w.startJournal()
-	if r, err := newCall("early").ask(t.Context(), a.itself); statusOf(err) != http.StatusNotFound {
-		t.Fatalf("the old release answers %q, %v", r, err)
-	}
 
 	var stocks []stock
 	add := func(n *node) {
@@ -73,8 +69,10 @@ func upgradeAndGoBack(t *testing.T, w *world) {
 			s.checkEnded(n)
 		}
 	}
+	add(a)
 	a.replace(current)
 	add(a)
+	add(b)
 	a.replace(current)
 	add(a)
 	b.replace(current)
@@ -85,14 +83,15 @@ func upgradeAndGoBack(t *testing.T, w *world) {
 	a.replace(previous)
 	add(b)
 	b.replace(previous)
+	stocks[1].finish(j, b)
 	a.replace(previous)
 
 	b.replace(current)
 	add(b)
-	stocks[1].finish(j, b)
+	stocks[2].finish(j, b)
 	a.replace(current)
 	b.crash()
-	for _, s := range stocks[2:] {
+	for _, s := range stocks[3:] {
 		s.finish(j, a)
 	}
 	for _, s := range stocks {
