@@ -2,11 +2,13 @@ package keeper_test
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/keeper"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 func (n *node) delete(session string) {
@@ -121,6 +123,27 @@ func TestADeletionOnAnOlderNodeIsAppliedAtOnce(t *testing.T) {
 		start(t, n.path, &file{isOlder: true}, time.Hour).delete("job")
 		n.pass(time.Second)
 		n.wantDeleted(questions)
+	})
+}
+
+func TestOnlyAFailedReviewOfAFleetThatStaysIsLogged(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		var log relaytest.LogBuffer
+		n.Hub.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		n.open("k", object{"timeout_ms": 60_000})
+		n.pass(59 * time.Second)
+		erased := make(chan struct{})
+		n.file.afterRead.Store(new(func() { <-erased }))
+		n.pass(time.Second)
+		wantEqual(t, "erasure", read(n.send("plain", "DELETE /fleets?fleet=blue", "")).Status, "200")
+		close(erased)
+		n.pass(time.Second)
+		wantEqual(t, "the log", log.String(), "")
+
+		n.open("k")
+		n.file.losesAcks.Store(true)
+		n.pass(2 * time.Second)
+		wantParts(t, log.String(), "cannot bring a kept question up to date")
 	})
 }
 

@@ -2,7 +2,10 @@ package keeper
 
 import (
 	"context"
+	"errors"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
 const (
@@ -80,7 +83,7 @@ func (k *Keeper) work() {
 			err = k.review(q)
 		}
 		k.mu.Lock()
-		if err != nil && !k.store.IsShut() {
+		if err != nil && !k.store.IsShut() && !errors.Is(err, store.ErrErased) {
 			k.warn("cannot bring a kept question up to date; retrying", err)
 		}
 		if err != nil || unpublished != nil {
