@@ -159,11 +159,22 @@ func TestAnEvictedCardIsPublishedAgain(t *testing.T) {
 		n.pass(10 * time.Second)
 		wantParts(t, n.row(q), "Refund SECRET euros?", `"connected":true`)
 		wantEqual(t, "bytes", n.events("k")[3].text, q.text)
-		evict()
-		n.pass(9 * time.Minute)
-		wantEqual(t, "the row within ten minutes", n.row(q), "")
-		n.pass(time.Minute)
-		wantParts(t, n.row(q), "Refund SECRET euros?")
+		// returns counts how often the card comes back, if it is evicted again at once.
+		returns := func(within time.Duration) (count int) {
+			for range within / (5 * time.Second) {
+				evict()
+				n.pass(5 * time.Second)
+				if n.row(q) != "" {
+					count++
+				}
+			}
+			return count
+		}
+		wantEqual(t, "returns in the first minute of a crowd", returns(time.Minute), 3)
+		returns(20 * time.Minute)
+		wantEqual(t, "returns in its later hour", returns(time.Hour), 6)
+		n.pass(time.Hour)
+		wantEqual(t, "returns in the first minute of the next crowd", returns(time.Minute), 4)
 	})
 }
 

@@ -37,7 +37,8 @@ type question struct {
 	takeOverAt  time.Time // before this, the events of the latest change are left to its writer
 	isQueued    bool
 	lacksCard   bool
-	shownAgain  time.Time // when its card was last published again
+	shownAgain  time.Time     // when its card was last published again
+	showPause   time.Duration // before the next time
 }
 
 // progress is what this node has stored for a record.

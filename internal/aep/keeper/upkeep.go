@@ -14,8 +14,9 @@ const (
 	// takeOverAfter is how long the node that has changed a record has for its events and the note.
 	takeOverAfter = 3 * time.Second
 
-	sweepEvery     = 5 * time.Second
-	showAgainEvery = 10 * time.Minute
+	sweepEvery = 5 * time.Second
+	// maxShowPause is reached while the summaries stay too full to keep a card.
+	maxShowPause = 10 * time.Minute
 	// maxShownAgain bounds the cards of one sweep, because each may evict another.
 	maxShownAgain = 100
 
@@ -141,17 +142,27 @@ func (k *Keeper) sweep() {
 	now := time.Now()
 	shown := 0
 	for q := range k.walkLocked {
-		mayShow := isLive(q.state) && q.recent == nil && shown < maxShownAgain && now.Sub(q.shownAgain) >= showAgainEvery
+		mayShow := isLive(q.state) && q.recent == nil && shown < maxShownAgain && now.Sub(q.shownAgain) >= q.showPause
 		switch {
 		case q.approver != nil && k.hub.Auth.IsRevoked(*q.approver):
 			k.enqueueLocked(q)
 		case mayShow && !k.store.Restoring() && !q.fleet.Summaries.IsUnended(sessionOf(q.id)):
-			q.lacksCard = true
-			q.shownAgain = now
+			q.noteLostCard(now)
 			shown++
 			k.enqueueLocked(q)
 		}
 	}
+}
+
+// noteLostCard has the next review publish the card again. The crowd that has evicted it may do so
+// once more, and then leave, so the first pauses are short.
+func (q *question) noteLostCard(now time.Time) {
+	if now.Sub(q.shownAgain) > 2*maxShowPause {
+		q.showPause = 0
+	}
+	q.showPause = min(max(2*q.showPause, sweepEvery), maxShowPause)
+	q.shownAgain = now
+	q.lacksCard = true
 }
 
 func sleep(ctx context.Context, d time.Duration) {
