@@ -133,11 +133,13 @@ func (t *Table) evictLocked(m *summary) {
 // threshold is 4 MiB, or less under a small memory limit.
 func (s *Set) NeedsSave() bool { return s.spilled.Load() > s.plan.Fit(maxSpilledBytes)/16 }
 
-// Unsaved returns the sessions whose items have changed since they were saved, or all.
+// Unsaved returns the sessions whose items have changed since they were saved. With all, it returns
+// those in memory, for a save that replaces the checkpoint and so need not mention the erased ones.
 func (t *Table) Unsaved(all bool) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if all {
+		maps.DeleteFunc(t.unsaved, func(_ string, it *history.Item) bool { return it != nil && it.Data == nil })
 		return slices.Collect(maps.Keys(t.byName))
 	}
 	return slices.Collect(maps.Keys(t.unsaved))

@@ -103,3 +103,26 @@ func TestSummariesGiveBackWhatTheyTook(t *testing.T) {
 		t.Errorf("%d bytes and %d sources are left", r.set.Bytes(), len(r.emitters))
 	}
 }
+
+// A fleet is retired only once its table is spent.
+//
+// Covers R4506.
+func TestEitherKindOfSaveSpendsAnEmptiedTable(t *testing.T) {
+	for _, isWhole := range []bool{false, true} {
+		r := newTableRig(t)
+		r.set.Begin(InCheckpoints, 1)
+		r.write(eventText(0, "session.started", ""))
+		r.Delete("s", Place{})
+		if r.IsSpent(1) {
+			t.Error("it is spent before its erasure is saved")
+		}
+		for _, name := range r.Unsaved(isWhole) {
+			it := r.Item(name)
+			it.Name = name
+			r.Saved(it)
+		}
+		if !r.IsSpent(1) {
+			t.Errorf("it is not spent after a save; whole: %t", isWhole)
+		}
+	}
+}
