@@ -2,6 +2,7 @@ package keeper_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
@@ -90,5 +91,30 @@ func TestAKeyStaysUntilItsExpiryAndTheRetentionHavePassed(t *testing.T) {
 		n.want("k", "open")
 		wantParts(t, n.row(first), `"state":"waiting"`)
 		n.command("ada", allow(first), "question-closed")
+	})
+}
+
+// The earlier question's summary is still there, and had another owner.
+//
+// Covers R5013, R5025.
+func TestAKeyThatIsNewAgainGetsARowOfItsOwn(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.load(true, nil)
+		n.Keeper.SetLimits(100, keeper.Config{BudgetBytes: 1 << 30, Retention: time.Minute})
+		for _, c := range []struct{ asker, owner string }{{"ada/adapter", "ada"}, {"bob/adapter", "bob"}, {"ci", ""}, {"ada/adapter", "ada"}} {
+			q := event{Session: n.wantAs(c.asker, "k", "open", object{"timeout_ms": 60_000}).Session}
+			for range 2 {
+				var row struct {
+					State, Owner string
+					Open         int `json:"open_questions"`
+				}
+				n.check(json.Unmarshal([]byte(n.row(q)), &row))
+				wantEqual(t, "the row for "+c.asker, fmt.Sprint(row), fmt.Sprintf("{waiting %s 1}", c.owner))
+				n = n.restart(&file{})
+				n.load(true, nil)
+				n.Keeper.SetLimits(100, keeper.Config{BudgetBytes: 1 << 30, Retention: time.Minute})
+			}
+			n.pass(10 * time.Minute)
+		}
 	})
 }

@@ -118,6 +118,12 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	if m != nil && durable && at.Compare(m.written) <= 0 {
 		return false
 	}
+	// A later epoch of a kept question's session is a new question under a key that has become free
+	// (R5025). It may have another owner, whose events the old summary would refuse.
+	if m != nil && aep.IsKeptSession(m.name) && m.highest().Epoch < ev.Epoch() {
+		t.removeLocked(m)
+		m = nil
+	}
 	stamped := w.Stamp != history.Unstamped
 	// Two people can begin the same session at once, on two event loops or nodes, and both be
 	// admitted. The event that is stored first decides who owns the session. The other person's
