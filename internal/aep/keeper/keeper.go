@@ -3,6 +3,7 @@ package keeper
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -149,7 +150,11 @@ func (k *Keeper) context() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(k.life, history.DefaultWait)
 }
 
+// warn leaves out the work that a shutdown or an erasure has overtaken.
 func (k *Keeper) warn(message string, err error) {
+	if k.store.IsShut() || errors.Is(err, store.ErrErased) {
+		return
+	}
 	if skipped, ok := k.lines.Allow(time.Now()); ok {
 		k.hub.Log.Warn(message, "error", err, "lines_left_out", skipped)
 	}

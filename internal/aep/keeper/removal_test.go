@@ -147,6 +147,29 @@ func TestOnlyAFailedReviewOfAFleetThatStaysIsLogged(t *testing.T) {
 	})
 }
 
+func TestAFailedDeletionIsLoggedUnlessTheRelayStops(t *testing.T) {
+	for _, stops := range []bool{false, true} {
+		t.Run(fmt.Sprint(stops), func(t *testing.T) {
+			withNode(t, func(t *testing.T, n *node) {
+				var log relaytest.LogBuffer
+				n.Hub.Log = slog.New(slog.NewTextHandler(&log, nil))
+				n.open("k")
+				n.pass(time.Minute)
+				damaged := n.stored()[0]
+				damaged.Data = []byte("?")
+				_, err := n.file.Log.Records().Swap(t.Context(), damaged)
+				n.check(err)
+				if stops {
+					n.Store.Shut()
+				}
+				n.Keeper.OnDeletion("blue", "job")
+				n.pass(time.Second)
+				wantEqual(t, "a warning", strings.Contains(log.String(), "cannot apply a deletion"), !stops)
+			})
+		})
+	}
+}
+
 // Covers R5027.
 func TestAnErasureRemovesOnlyItsFleetsRecords(t *testing.T) {
 	for _, isOlder := range []bool{false, true} {

@@ -2,10 +2,7 @@ package keeper
 
 import (
 	"context"
-	"errors"
 	"time"
-
-	"github.com/sluice-relay/sluice/internal/aep/store"
 )
 
 const (
@@ -84,7 +81,7 @@ func (k *Keeper) work() {
 			err = k.review(q)
 		}
 		k.mu.Lock()
-		if err != nil && !k.store.IsShut() && !errors.Is(err, store.ErrErased) {
+		if err != nil {
 			k.warn("cannot bring a kept question up to date; retrying", err)
 		}
 		if err != nil || unpublished != nil {
