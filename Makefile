@@ -205,7 +205,7 @@ test-webkit: ## run a short tour of the board and the JavaScript client in WebKi
 
 # The packages whose tests take longest or wait most. "go test" starts packages in
 # the order given, and one of these at the end would leave the cores idle.
-LONGEST := internal/aep/e2e/contract cmd/sluice internal/sync/device \
+LONGEST := internal/aep/e2e/contract internal/aep/e2e/life cmd/sluice internal/sync/device \
 	internal/admin/doctor internal/aep/aepcmd internal/sync/synccmd internal/aep/aepserver \
 	internal/admin internal/relay internal/aep/aepclient/publish internal/aep/aepclient/demo \
 	internal/aep/aepclient/follow internal/sync/syncstore internal/aep/history/historystore \
@@ -306,6 +306,14 @@ test-cluster: $(NATS) ## run the tests that need NATS servers (builds nats-serve
 	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) ./internal/aep/history/cluster
 	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) -run Cluster $(CLUSTER_TESTS)
 
+# A life that fails prints the RUN and LIVES that repeat it.
+LIVES ?= -life.seeds 200
+
+.PHONY: test-lives
+test-lives: TIMEOUT = 3h
+test-lives: $(NATS) ## take relays through 200 random lives on a file, and 200 in a cluster (needs a full clone; root for full disks)
+	$(WITH_NATS) SLUICE_SLOW=1 $(GO) test -count=1 -parallel 4 -timeout $(TIMEOUT) -run '$(value RUN)' ./internal/aep/e2e/life $(LIVES)
+
 .PHONY: test-acme
 test-acme: $(PEBBLE) ## run the tests that need a certificate authority (builds Pebble once)
 	SLUICE_PEBBLE='$(abspath $(PEBBLE))' $(GO) test -count=1 -timeout $(TIMEOUT) -run ACME ./internal/test/edge
@@ -340,7 +348,7 @@ NO_RACE += internal/adapter/hooks internal/adapter/redact internal/client/render
 # They are slow with the detector, and other packages cover the same goroutines.
 NO_RACE += $(FAULT_SUITES) cmd/sluice internal/sync/e2e/model internal/test/deploy
 NO_RACE += internal/adapter/adaptercmd internal/aep/aepcmd internal/aep/e2e/contract internal/aep/e2e/crowd
-NO_RACE += internal/adapter/e2e/approval internal/aep/e2e/erasing internal/aep/aepclient/demo
+NO_RACE += internal/adapter/e2e/approval internal/aep/e2e/erasing internal/aep/e2e/life internal/aep/aepclient/demo
 NO_RACE += internal/test/clients engine/client/js internal/aepws/e2e/contract internal/firehose/e2e/contract
 # They are slow with the detector, and seldom change.
 NO_RACE += internal/sync/device% internal/sync/synccmd internal/sync/syncstore

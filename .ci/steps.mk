@@ -3,7 +3,7 @@
 # its target, a slow step runs; internal/test/arch checks that no suite is forgotten.
 
 CI_STEPS := test check check-js check-py test-more test-faults race-short test-cluster conformance test-clients test-agents cross
-SLOW_STEPS := slow-test slow-race slow-suites slow-platforms slow-fuzz slow-clients slow-agents slow-bench slow-install
+SLOW_STEPS := slow-test slow-race slow-suites slow-lives slow-platforms slow-fuzz slow-clients slow-agents slow-bench slow-install
 
 .PHONY: list-ci list-slow $(addprefix ci-,$(CI_STEPS) $(SLOW_STEPS))
 list-ci:
@@ -80,6 +80,9 @@ ci-slow-suites:
 	$(MAKE) test-secrets
 	$(MAKE) test-tls
 	$(MAKE) test-backup
+
+ci-slow-lives:
+	$(MAKE) test-lives
 
 ci-slow-platforms:
 	$(MAKE) cross
