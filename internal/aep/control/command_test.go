@@ -41,7 +41,7 @@ func TestCommandsCrossNodesInOrder(t *testing.T) {
 // Covers R397, R398.
 func TestOnlyTheTargetGetsTheTextOfAnAnswerOnAnyNode(t *testing.T) {
 	answer := strings.Replace(aeptest.SentBy("ann", "s", "control.attention.respond"), `"seq":1`,
-		`"subject":"q","data":{"answer":{"text":"tangerine","values":{"word":"tangerine","n":2}}}`, 1)
+		`"subject":"q","data":{"answer":{"text":"tangerine","values":{"word":"tangerine","n":2,"sure":true}}}`, 1)
 	aeptest.WithCluster(t, func(c *aeptest.Cluster) {
 		for _, n := range []*aeptest.Node{c.A, c.B} {
 			agent, reader := c.Claimant(n, "blue", "ann", "s"), c.C.JoinAs("blue", `{"type":"subscribe"}`)
@@ -49,7 +49,7 @@ func TestOnlyTheTargetGetsTheTextOfAnAnswerOnAnyNode(t *testing.T) {
 			c.Pass(time.Second)
 			sender.WantFrames("refusals")
 			agent.WantFrames("the command", answer)
-			aeptest.WantInOrder(c.T, reader.Answers(), `"data":{"answer":{"values":{"n":2}}}`)
+			aeptest.WantInOrder(c.T, reader.Answers(), `"data":{"answer":{"values":{"sure":true}}}`)
 			agent.Reset()
 			c.Pass(aeptest.Tick)
 		}

@@ -6,8 +6,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 )
 
-// SetLimits replaces the limits of a Keeper that is idle.
+// SetLimits replaces the limits of a Keeper that does no work just now. The lock orders that before its timers.
 func (k *Keeper) SetLimits(live int, cfg Config) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	k.maxLive = live
 	k.cfg = cfg
 }
