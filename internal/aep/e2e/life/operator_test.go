@@ -174,7 +174,12 @@ func (l *life) fillDisk(fleet string) {
 	l.tolerateOutage()
 	ballast := testrelay.FillDisk(l.t, l.volume)
 	var freeing sync.WaitGroup
-	defer freeing.Wait()
+	defer func() {
+		freeing.Wait()
+		if l.isCluster { // the stream may have turned over, so a kill before the next save could cost totals (R2318, R2603)
+			sleep(8 * time.Second)
+		}
+	}()
 	freeing.Go(func() {
 		time.Sleep(3 * time.Second)
 		if err := os.Remove(ballast); err != nil {

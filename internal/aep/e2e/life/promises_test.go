@@ -161,6 +161,7 @@ func (l *life) checkUsage(n *node) error {
 			Fleet  string `json:"fleet"`
 			Tokens int    `json:"input_tokens"`
 		} `json:"rows"`
+		CompleteSince time.Time `json:"complete_since"`
 	}
 	err := n.try(request{l.operator, "GET /usage?by=fleet&since=400d", ""}, &report)
 	got := map[string]int{}
@@ -169,7 +170,7 @@ func (l *life) checkUsage(n *node) error {
 			got[r.Fleet] = r.Tokens
 		}
 	}
-	return cmp.Or(err, unless(maps.Equal(got, l.usage), "the totals are %v, want %v", got, l.usage))
+	return cmp.Or(err, unless(maps.Equal(got, l.usage), "the totals are %v since %v, want %v", got, report.CompleteSince, l.usage))
 }
 
 // reader is a subscriber who comes back now and then.
