@@ -177,7 +177,7 @@ func (m *Module) Declare(s *settings.Set) {
 		"sync the history to disk before acknowledging: on or off; with off, a power cut can lose acknowledged events")
 	s.Add(keeper.EnvBudget, "1GiB", settings.Bytes(&m.Questions.BudgetBytes, minHistoryBytes),
 		"size of the records of kept questions, beyond which new keys are refused; at least 1MiB")
-	s.Add(keeper.EnvRetention, "2160h", settings.Retention(&m.Questions.Retention, minHistoryAge),
+	s.Add(keeper.EnvRetention, "4560h", settings.Retention(&m.Questions.Retention, minHistoryAge),
 		"how long a kept question's record and key stay after its expiry, at least 1m")
 	s.Add(usage.EnvDays, "400", settings.Int(&m.UsageDays, 0, maxUsageDays),
 		"for how many days totals of tokens and cost are kept; 0 erases them")

@@ -68,8 +68,10 @@ func (c *Access) Add(token string, spec GrantSpec) error {
 // Grants returns the number of grants.
 func (c *Access) Grants() int { return len(c.grants) }
 
-// plainGrant is the grant of AEP_TOKEN and of the lines of AEP_TOKEN_FILE.
-var plainGrant = &Grant{Name: "(plain)", Fleet: DefaultFleet, AllFleets: true, May: AllRights}
+// PlainName names the grant of AEP_TOKEN and of the lines of AEP_TOKEN_FILE.
+const PlainName = "(plain)"
+
+var plainGrant = &Grant{Name: PlainName, Fleet: DefaultFleet, AllFleets: true, May: AllRights}
 
 // withPlain returns the grants of the non-empty plain tokens and of the file. A
 // token in both is an error, because its rights would be ambiguous.

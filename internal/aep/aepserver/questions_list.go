@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -22,7 +23,7 @@ func (s *Surface) listQuestions(x *serve.Exchange, g *auth.Grant) {
 	if !s.guarded(x) || !permitted(x, g, auth.Observe) || refuseRepeated(x, parametersOf["/questions"]...) || !s.mayKeep(x) {
 		return
 	}
-	q, refusal := parseQuestionQuery(x)
+	q, selected, refusal := parseQuestionQuery(x)
 	if refusal != "" {
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
 		return
@@ -33,39 +34,44 @@ func (s *Surface) listQuestions(x *serve.Exchange, g *auth.Grant) {
 		if err != nil {
 			return nil, err
 		}
+		page.Selected = selected
 		return json.Marshal(page)
 	})
 }
 
-// parseQuestionQuery returns the request's parameters, or what is wrong with them.
-func parseQuestionQuery(x *serve.Exchange) (q keeper.ListQuery, refusal string) {
+// parseQuestionQuery returns the request's parameters and its selectors' names, or what is wrong with them.
+func parseQuestionQuery(x *serve.Exchange) (q keeper.ListQuery, selected []string, refusal string) {
 	q.Limit = defaultQuestions
+	texts := map[string]*string{"fleet": &q.Fleet, "state": &q.State, "by": &q.By, "session": &q.Session, "key": &q.Key}
+	times := map[string]*time.Time{"since": &q.Since, "asked_since": &q.AskedSince, "asked_before": &q.AskedBefore}
 	for name, value := range http1.QueryPairs(x.Head.RawQuery) {
+		if slices.Contains(aep.ApprovalSelectors, name) {
+			selected = appendOnce(selected, strings.Clone(name))
+		}
 		var err error
-		switch name {
-		case "fleet":
-			q.Fleet = strings.Clone(value)
-		case "state":
-			q.State = strings.Clone(value)
-			if !slices.Contains(aep.ApprovalStates, value) {
-				return q, "state must be one of " + strings.Join(aep.ApprovalStates, ", ")
-			}
-		case "since":
+		switch {
+		case name == "state" && !slices.Contains(aep.ApprovalStates, value):
+			return q, nil, "state must be one of " + strings.Join(aep.ApprovalStates, ", ")
+		case texts[name] != nil && value == "": // most likely an unset variable
+			return q, nil, "the query parameter " + name + " is empty; to select any, leave it out"
+		case texts[name] != nil:
+			*texts[name] = strings.Clone(value)
+		case times[name] != nil:
 			var valid bool
-			if q.Since, valid = parseSince(value, x.Now()); !valid {
-				return q, "since must be an RFC 3339 time, or a duration such as 90m or 2d"
+			if *times[name], valid = parseSince(value, x.Now()); !valid {
+				return q, nil, name + " must be an RFC 3339 time, or a duration such as 90m or 2d"
 			}
-		case "limit":
+		case name == "limit":
 			if q.Limit, err = strconv.Atoi(value); err != nil || q.Limit < 1 || q.Limit > maxQueryCount {
-				return q, fmt.Sprintf("limit must be a whole number from 1 to %d (fixed limit)", maxQueryCount)
+				return q, nil, fmt.Sprintf("limit must be a whole number from 1 to %d (fixed limit)", maxQueryCount)
 			}
-		case "page":
+		case name == "page":
 			if q.After, err = strconv.ParseUint(value, 10, 63); err != nil && value != "" {
-				return q, "page must be the value of next in the previous response"
+				return q, nil, "page must be the value of next in the previous response"
 			}
 		}
 	}
-	return q, ""
+	return q, selected, ""
 }
 
 // KeptStats returns the figures of the kept questions. Any goroutine.

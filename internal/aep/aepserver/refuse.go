@@ -30,7 +30,7 @@ func (s *Surface) Busy(h *http1.Head, reason string) *http1.Response {
 func (s *Surface) busyAt(now time.Time, h *http1.Head, reason string) *http1.Response {
 	switch {
 	case isPreflight(h) && h.Header("Access-Control-Request-Method") != nil:
-		return &http1.Response{Status: 204, Fields: preflightFields}
+		return &http1.Response{Status: 204, Fields: preflightFieldsFor(h)}
 	case isExport(h):
 		format, _ := otlpintake.FormatOf(h)
 		return new(format.Refusal(503, reason))

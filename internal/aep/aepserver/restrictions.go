@@ -13,13 +13,14 @@ import (
 // restrictions are the parameters that narrow what some route returns.
 var restrictions = append([]string{
 	"filter", "capture", "fleet", "session", "cursor", "since", "until", "from", "live", "limit", "last", "page", "bytes",
+	"asked_since", "asked_before",
 }, aep.RowAttributes[:]...)
 
 // filterAttributes are the attributes that AEP or Sluice defines and a filter can test (R211).
 var filterAttributes = []string{
 	"id", "type", "subject", "source", "agent", "session", "run", "step", "epoch", "cause", "severity", "capture",
 	aep.AttrFleet, aep.AttrProject, aep.AttrPerson, aep.AttrOwner, aep.AttrHolder, aep.AttrBy, aep.AttrExclusive, aep.AttrUnowned, aep.AttrReason,
-	aep.AttrKept, aep.AttrAsker, aep.AttrKey,
+	aep.AttrKept, aep.AttrAsker, aep.AttrKey, aep.AttrNamed,
 }
 
 // deleteParametersOf has the query parameters that a DELETE of each route reads, besides

@@ -63,7 +63,7 @@ func init() {
 		"/cursor":          {cors: true, methods: methods{"GET": (*Surface).getCursorStatus}},
 		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
-		"/questions":       {methods: methods{"GET": (*Surface).listQuestions, "POST": (*Surface).postQuestion, "DELETE": (*Surface).withdrawQuestion}},
+		"/questions":       {cors: true, methods: methods{"GET": (*Surface).listQuestions, "POST": (*Surface).postQuestion, "DELETE": (*Surface).withdrawQuestion}},
 		"/usage":           {cors: true, methods: methods{"GET": (*Surface).getUsage}},
 		"/fleets":          {cors: true, methods: methods{"GET": (*Surface).getFleets, "DELETE": (*Surface).eraseFleet}},
 		"/devices":         {methods: methods{"POST": (*Surface).devices, "DELETE": (*Surface).devices}},
@@ -109,7 +109,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		// An exporter needs its refusals in OTLP's own format, so this gets err too.
 		s.serveExport(x, grant, err)
 	case isPreflight(h):
-		respond(x, 204, preflightFields, nil)
+		respond(x, 204, preflightFieldsFor(h), nil)
 	default:
 		s.servePrivate(x, handle, grant, err)
 	}
@@ -197,6 +197,18 @@ func respond(x *serve.Exchange, status int, fields []http1.Field, body []byte) {
 // isPreflight reports whether h is OPTIONS on a route that web pages may read.
 func isPreflight(h *http1.Head) bool {
 	return string(h.Method) == "OPTIONS" && routes[string(h.Path)].cors
+}
+
+// preflightFieldsFor keeps pages from asking kept questions. A browser sends a POST whatever
+// methods are listed, also on the strength of an earlier preflight for a GET.
+func preflightFieldsFor(h *http1.Head) []http1.Field {
+	switch {
+	case string(h.Path) != "/questions":
+		return preflightFields
+	case string(h.Header("Access-Control-Request-Method")) != "GET":
+		return nil
+	}
+	return append(slices.Clone(preflightFields[:3]), http1.Field{Name: "Access-Control-Max-Age", Value: "0"})
 }
 
 // refuseRepeated answers 400 if one of the named query parameters appears with different

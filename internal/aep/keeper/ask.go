@@ -1,13 +1,16 @@
 package keeper
 
 import (
+	"bytes"
 	"context"
 	"encoding/json/jsontext"
+	"errors"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/digest"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/store"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -46,8 +49,8 @@ type RateError struct{ hub.Denial }
 // Error implements error.
 func (e RateError) Error() string { return e.Reason }
 
-// Ask opens the question in a request's body unless its key is known, and takes its answer if
-// there is one. The grant has the right to publish.
+// Ask opens the question in a request's body unless its key is known. Otherwise it may take its
+// answer, or begin another round. The grant has the right to publish.
 func (k *Keeper) Ask(ctx context.Context, g *auth.Grant, f *hub.Fleet, client netip.Addr, body []byte) (Result, error) {
 	c, err := parseCall(f.Name, body, time.Now())
 	if err != nil {
@@ -58,9 +61,12 @@ func (k *Keeper) Ask(ctx context.Context, g *auth.Grant, f *hub.Fleet, client ne
 		return Result{}, err
 	}
 	isAdmitted := false
-	r, changed, err := k.change(ctx, f, c.asked.ID, func(r *Record, now time.Time) (bool, error) {
+	decide := func(r *Record, now time.Time) (bool, error) {
 		if r.State != "" {
-			return c.take(g, r, now)
+			return k.decide(c, g, r, now)
+		}
+		if c.rounded != "" {
+			return false, refuse(ErrInvalid, "data has the number %.40s, which a reader would round; send it as a string", c.rounded)
 		}
 		if !isAdmitted {
 			if err := k.admit(ctx, g, f, client, c.asked, probe); err != nil {
@@ -70,7 +76,13 @@ func (k *Keeper) Ask(ctx context.Context, g *auth.Grant, f *hub.Fleet, client ne
 		}
 		k.open(g, f, r, c.asked)
 		return true, nil
-	})
+	}
+	r, changed, err := k.change(ctx, f, c.asked.ID, decide)
+	for tries := 0; errors.Is(err, errOwesEvents) && tries < 3; tries++ {
+		if err = k.publish(f, r); err == nil {
+			r, changed, err = k.change(ctx, f, c.asked.ID, decide)
+		}
+	}
 	if isAdmitted {
 		k.endOpening(f)
 	}
@@ -160,25 +172,27 @@ func (r *Record) checkAsker(g *auth.Grant) error {
 	return nil
 }
 
-// take takes the answer of a known question, if it has one that counts for the call.
-func (c *call) take(g *auth.Grant, r *Record, now time.Time) (changed bool, _ error) {
-	if err := r.checkAsker(g); err != nil {
-		return false, err
+// differsFrom reports whether the call asks something else, or would not accept an approver whom
+// it cannot replace. A call without from relies on the first call's.
+func (c *call) differsFrom(r *Record) bool {
+	switch {
+	case !c.asksAs(r):
+		return true
+	case r.State != Answered && r.State != Taken:
+		return false
+	case c.asked.From == nil:
+		return r.Widened
 	}
-	if r.State != Answered || c.differsFrom(r) {
-		return false, nil
-	}
-	r.end(Taken, now)
-	r.Taker = c.taker
-	r.Repeatable = c.repeatable
-	return true, nil
+	return !slices.Contains(c.asked.From, r.Answer.By) && (r.State == Taken || !c.mayName(r))
 }
 
-// differsFrom reports whether the call asks something else, or would not accept the approver.
-func (c *call) differsFrom(r *Record) bool {
-	hasApprover := r.State == Answered || r.State == Taken
-	from := c.asked.From
-	return c.asked.Digest != r.Digest || (hasApprover && from != nil && !slices.Contains(from, r.Answer.By))
+// asksAs reports whether the call is for the record's action. A digest cannot tell the numbers
+// apart that it rounds. Only a record of 1.13 can have one, and then the texts must be equal.
+func (c *call) asksAs(r *Record) bool {
+	if r.Digest != c.asked.Digest && r.Digest != c.unbound {
+		return false
+	}
+	return r.Deleted || bytes.Equal(c.asked.Data, r.Data) || (c.rounded == "" && digest.RoundedNumber(r.Data) == "")
 }
 
 // resultOf returns what the call may know of a record that has been read or written (KEEPER-3).

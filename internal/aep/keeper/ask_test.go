@@ -1,6 +1,7 @@
 package keeper_test
 
 import (
+	"bytes"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -54,7 +55,7 @@ func TestAnInvalidRequestIsRefusedAndStoresNothing(t *testing.T) {
 		n.wantAs("viewer", "k", "403")
 		wantEqual(t, "records", len(n.stored()), 0)
 
-		wantEqual(t, "default", time.Until(n.want("k", "open").Expires), 72*time.Hour)
+		wantEqual(t, "default", time.Until(n.want("k", "open").Expires), 14*24*time.Hour)
 		longest := n.want(strings.Repeat("k", 256), "open", object{"timeout_ms": 90 * 24 * 3600 * 1000})
 		wantEqual(t, "longest", time.Until(longest.Expires), 90*24*time.Hour)
 	})
@@ -194,15 +195,54 @@ func TestAnAnswerCountsOnlyForWhatWasShown(t *testing.T) {
 		n.command("ada", allow(q), "accepted")
 		for range 2 { // before and after the take
 			wantDiffers()
-			n.want("k", "differs", object{"from": []string{"bob"}, "taker": "own"})
-			n.want("k", "allow by ada", with("expires_at", "never"), object{"from": []string{"bob", "ada"}})
+			n.want("k", "allow by ada", with("expires_at", "never"), from("bob", "ada"))
+			n.want("k", "differs", from("bob"), object{"taker": "own"})
 		}
 		n.want("k", "allow by ada", with("for", []string{"bob"}))
 
 		n.allowed("unspent")
 		n.want("unspent", "differs", with("prompt", "Refund 9000 euros?"))
-		n.want("unspent", "differs", object{"from": []string{"bob"}})
+		n.want("unspent", "differs", with("prompt", "Refund 9000 euros?"), from("bob"))
 		n.want("unspent", "allow by ada")
+	})
+}
+
+// Covers R5010, R5015.
+func TestAnAnswerCountsOnlyForItsBinding(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		shop := object{"binding": "hunter2"}
+		n.allowed("k", shop)
+		n.want("k", "differs", object{"binding": "another"})
+		n.want("k", "differs")
+		n.want("k", "allow by ada", shop)
+		wantNone(t, n.get("ada", "/questions")+fmt.Sprint(n.log())+string(n.stored()[0].Data), "hunter2")
+
+		n.allowed("of an older asker")
+		n.want("of an older asker", "allow by ada", shop)
+	})
+}
+
+// Covers R5010, R5015.
+func TestAnAnswerCountsForNoOtherNumberWithItsDigest(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		account := func(number int64) object {
+			data := permission("Pay?")
+			data["context"] = object{"account": number}
+			return object{"data": data}
+		}
+		const exact, rounded = 1234567890123456800, 1234567890123456789
+		wantParts(t, n.want("k", "400", account(rounded)).Body, "1234567890123456789", "as a string")
+		n.allowed("k", account(exact))
+		n.want("k", "differs", account(rounded))
+
+		n.pass(time.Minute)
+		old := n.stored()[0] // as 1.13 has stored it
+		old.Data = bytes.Replace(old.Data, []byte("456800"), []byte("456789"), 1)
+		_, err := n.file.Log.Records().Swap(t.Context(), old)
+		n.check(err)
+		n.want("k", "differs", account(exact))
+		n.want("k", "differs", account(rounded-1))
+		n.want("k", "allow by ada", account(rounded))
 	})
 }
 
@@ -267,31 +307,6 @@ func TestAQuestionExpiresWithoutACall(t *testing.T) {
 		n.want("open", "expired")
 		n.want("answered", "expired")
 		n.command("ada", allow(q), "question-closed")
-	})
-}
-
-// Covers R5018.
-func TestAnAllowIsVoidOnceItsApproverIsRemoved(t *testing.T) {
-	withNode(t, func(t *testing.T, n *node) {
-		for _, key := range []string{"expired", "asked", "unasked", "taken"} {
-			n.allowed(key)
-		}
-		n.command("bob", allow(n.open("bob's")), "accepted")
-		n.command("ada", deny(n.open("denied")), "accepted")
-		n.want("taken", "allow by ada", repeatable)
-		n.load(false, map[string]string{"ada": grants["ada"] + "\nexpires = 1999-01-01T00:00:00Z"})
-		n.want("expired", "allow by ada")
-
-		n.load(false, map[string]string{"ada": grants["ada"] + "\ntoken = 't-invited-again'"})
-		n.want("asked", "void")
-		n.pass(10 * time.Second)
-		n.wantEvents("unasked", "accepted answered resolved:void ended")
-		n.load(false, nil)
-		n.want("asked", "void")
-		n.load(false, map[string]string{"ada": ""})
-		n.want("bob's", "allow by bob")
-		n.want("denied", "deny by ada")
-		n.want("taken", "allow by ada", repeatable)
 	})
 }
 

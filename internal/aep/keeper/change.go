@@ -112,8 +112,6 @@ func (k *Keeper) lapse(r *Record, now time.Time) bool {
 		r.end(Void, now)
 	case r.isLive() && !now.Before(r.Expires):
 		r.end(Expired, now)
-	case r.State == Answered && k.hub.Auth.IsRevoked(*r.Answer.Approver):
-		r.end(Void, now)
 	case !r.Deleted && k.hasMarker(r):
 		r.blank(now)
 	default:

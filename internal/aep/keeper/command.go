@@ -144,7 +144,9 @@ func (r *Record) respond(g *auth.Grant, command *aep.Event, a Answer) error {
 	if r.State != Open {
 		return fmt.Errorf("%w: it is %s", errClosed, r.State)
 	}
-	if subject, _ := command.Subject(); subject != r.questionID() {
+	subject, _ := command.Subject()
+	isLate := slices.ContainsFunc(r.Past, func(p Round) bool { return p.questionID() == subject })
+	if subject != r.questionID() && !isLate {
 		return fmt.Errorf("%w: the command's subject is not its id", errClosed)
 	}
 	q, err := r.question()
@@ -153,6 +155,9 @@ func (r *Record) respond(g *auth.Grant, command *aep.Event, a Answer) error {
 	}
 	q.Published(r.textIn(r.OwnSession(), r.requested()))
 	checked, err := q.Check(command.Text(), g.Name, g.Capture)
+	if isLate && (err != nil || checked.Option != optionDeny) { // a handover keeps nobody from refusing
+		return fmt.Errorf("%w: it has been asked again since", errClosed)
+	}
 	if err != nil {
 		return err
 	}

@@ -92,6 +92,21 @@ func TestWhatAPersonTypesIsContentUnderAQuestionWithoutAny(t *testing.T) {
 	})
 }
 
+// Covers R5021.
+func TestOnlyItsAskerGetsATextThatItWouldRedact(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		for _, capture := range []string{"metadata", "redacted", "full"} {
+			input := object{"capture": capture, "data": object{"kind": "input", "prompt": "The password?"}}
+			n.command("ada", answerTo(n.open(capture, input), object{"text": "hunter-" + capture}), "accepted")
+			n.want(capture, "hunter-"+capture+" by ada", input)
+		}
+		for _, path := range []string{"/questions", "/stream?cursor=start&live=0"} {
+			wantParts(t, n.get("bob", path), "[filled in]", "hunter-full")
+			wantNone(t, n.get("bob", path), "hunter-metadata", "hunter-redacted")
+		}
+	})
+}
+
 // Covers R5014, R5021, R5022.
 func TestTheFirstCommandCountsAndItsRepeatIsAcknowledged(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {

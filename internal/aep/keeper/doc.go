@@ -15,13 +15,17 @@
 //	open --+--> denied
 //	       +--> answered --+--> taken
 //	       |               |
-//	       +---------------+--> expired, withdrawn or void
+//	       +---------------+--> expired, withdrawn or void, or open in another round
 //
 // A question is live in the first two of these states, open and answered. One function reads a
 // record, decides and swaps (change.go). It first applies what has happened by itself: an expiry,
-// a revocation, a restore or a deletion. So no timer has to be punctual, and a difference between
+// a restore or a deletion. So no timer has to be punctual, and a difference between
 // clocks can shift an expiry, but cannot split an outcome. Just after a change, it starts from that
 // version, and so saves the read. Workers call it through ask.go, and people through command.go.
+//
+// People change while a question waits. So a call that names others, or finds that the approver is
+// revoked, asks the same text again in a new round (rounds.go). Nothing does that in the
+// background, where one node's late access file would cost an Allow.
 //
 // The events follow from the record (events.go). The relay publishes them in a session of the
 // question's own, so readers see an ordinary question. A second later it notes in the record that

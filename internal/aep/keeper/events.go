@@ -47,7 +47,11 @@ type event struct {
 	Cause    string    `json:"cause,omitzero"`
 	By       string    `json:"sluiceby,omitzero"`
 	Reason   string    `json:"sluicereason,omitzero"`
+	Named    string    `json:"sluicenamed,omitzero"`
 	Data     any       `json:"data,omitzero"`
+
+	round *Round // nil for the present one
+	loser string // whose Allow it sets aside or voids
 }
 
 type object = map[string]any
@@ -62,7 +66,11 @@ func (r *Record) eventsOf(s stage) []event {
 	switch {
 	case s == stageAsked:
 		parent := object{"parent": object{"session": r.Session}}
-		return []event{{Type: "session.started", Time: r.Asked, Capture: "metadata", Data: parent}, r.requested()}
+		started := event{Type: "session.started", Time: r.Asked, Capture: "metadata", Data: parent}
+		if p := r.previous(); p != nil {
+			return []event{p.dismissal(), started, r.requested()}
+		}
+		return []event{started, r.requested()}
 	case s == stageAnswered && r.Answer != nil:
 		return []event{r.Answer.accepted(), r.answered()}
 	case s == stageAnswered:
@@ -78,6 +86,13 @@ func (r *Record) eventsOf(s stage) []event {
 
 func (r *Record) requested() event {
 	e := event{Type: "attention.requested", Seq: requestedSeq, Time: r.Asked, Severity: "notice", Capture: r.Capture}
+	if p := r.previous(); p != nil {
+		e.Cause = p.questionID()
+		e.Reason = p.Why
+	}
+	if e.Reason == aep.ReasonReplaced && len(r.Named) > 0 {
+		e.Named = string(encode(r.Named))
+	}
 	if !r.Deleted {
 		e.Data = struct {
 			Wording    jsontext.Value `json:",embed"`
@@ -98,9 +113,13 @@ func (r *Record) answered() event {
 	if a.Text != "" || a.Values != nil { // the asker's level says nothing of what a person types
 		capture = "full"
 	}
+	shown := a.given()
+	if a.Option == "" && a.Text != "" && r.Capture != "full" { // only its asker could redact it
+		shown.Text = "[filled in]"
+	}
 	return event{
 		Type: "attention.answered", Seq: a.Seq + 1, Time: a.At, Capture: capture, Subject: r.questionID(), Cause: a.Cause, By: a.By,
-		Data: object{"answer": a.given(), "by": a.By, "via": "control"},
+		Data: object{"answer": shown, "by": a.By, "via": "control"},
 	}
 }
 
@@ -110,7 +129,7 @@ func (r *Record) closing() event {
 	if r.State == Expired && r.Answer == nil {
 		e.Type = "attention.timeout"
 		e.Severity = "warning"
-		e.Data = object{"after_ms": r.Expires.Sub(r.Asked).Milliseconds()}
+		e.Data = object{"after_ms": max(r.Expires.Sub(r.Asked).Milliseconds(), 0)}
 		return e
 	}
 	resolution := "dismissed"
@@ -120,6 +139,9 @@ func (r *Record) closing() event {
 		act = &r.Answer.Act
 	} else {
 		e.Reason = r.State
+	}
+	if r.State == Void && r.Answer != nil {
+		e.loser = r.Answer.By
 	}
 	if act != nil {
 		e.Cause = act.Cause
@@ -131,13 +153,17 @@ func (r *Record) closing() event {
 	return e
 }
 
-func (r *Record) questionID() string { return r.eventID(requestedSeq) }
+func (r *Record) questionID() string { return eventID(r.Nonce, requestedSeq) }
 
-func (r *Record) eventID(seq int64) string { return r.Nonce + "-" + strconv.FormatInt(seq, 10) }
+func eventID(nonce string, seq int64) string { return nonce + "-" + strconv.FormatInt(seq, 10) }
 
 // textIn returns an event as one of the named session. Its epoch keeps it apart from the events
-// of an earlier question under the same key, whose record is gone.
+// of an earlier round, and of an earlier question under the same key, whose record is gone.
 func (r *Record) textIn(session string, e event) []byte {
+	nonce, asked := r.Nonce, r.Asked
+	if e.round != nil {
+		nonce, asked = e.round.Nonce, e.round.Asked
+	}
 	return encode(struct {
 		AEP        string         `json:"aep"`
 		ID         string         `json:"id"`
@@ -154,10 +180,11 @@ func (r *Record) textIn(session string, e event) []byte {
 		Event      event          `json:",embed"`
 		Attributes jsontext.Value `json:",embed"`
 	}{
-		AEP: "0.1", ID: r.eventID(e.Seq), Time: timeText(e.Time),
+		AEP: "0.1", ID: eventID(nonce, e.Seq), Time: timeText(e.Time),
 		Source: "aep://relay/agent/" + url.PathEscape(r.Agent) + "/session/" + url.PathEscape(session),
-		Agent:  r.Agent, Session: session, Epoch: r.Asked.Unix(),
-		Kept: true, Asker: r.Session, Key: r.Key, Holder: holder, Owner: r.Owner,
+		Agent:  r.Agent, Session: session, Epoch: asked.Unix(),
+		Kept:  e.round == nil, // a call has ended that round, so its end must wake no worker
+		Asker: r.Session, Key: r.Key, Holder: holder, Owner: r.Owner,
 		Event: e, Attributes: r.Attributes,
 	})
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
-	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/chanlock"
 )
 
@@ -27,10 +26,9 @@ type question struct {
 	revision    uint64 // 0 while the index is loaded again
 	state       State
 	isDeleted   bool
-	approver    *auth.Reference // of an answer that waits
-	done        progress        // also written only under publishing
-	recent      *Record         // while it owes events; see guess
-	unpublished *Record         // see publishSoon
+	done        progress // also written only under publishing
+	recent      *Record  // while it owes events; see guess
+	unpublished *Record  // see publishSoon
 	waiters     waiterSet
 	timer       *time.Timer
 	due         time.Time // of timer; zero after it has fired
@@ -149,10 +147,6 @@ func (k *Keeper) index(r *Record) {
 	q.recent = nil
 	if r.owesEvents() {
 		q.recent = r.clone()
-	}
-	q.approver = nil
-	if r.Answer != nil {
-		q.approver = r.Answer.Approver
 	}
 	k.setStateLocked(q, r.State)
 	k.scheduleLocked(q, nextReview(r))

@@ -17,7 +17,7 @@ import (
 // Defaults of Config.
 const (
 	DefaultBudgetBytes = 1 << 30
-	DefaultRetention   = 90 * 24 * time.Hour
+	DefaultRetention   = 190 * 24 * time.Hour // so that the last quarter is always whole
 )
 
 // The pauses after an error of the store.

@@ -81,7 +81,7 @@ func TestAFleetsCallsAreBounded(t *testing.T) {
 func TestAKeyStaysUntilItsExpiryAndTheRetentionHavePassed(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.open("default")
-		wantEqual(t, "default", time.Until(n.stored()[0].Until), 93*24*time.Hour)
+		wantEqual(t, "default", time.Until(n.stored()[0].Until), (14+190)*24*time.Hour)
 		n.Keeper.SetLimits(100, keeper.Config{BudgetBytes: 1 << 30, Retention: time.Hour})
 		first := n.allowed("k", object{"timeout_ms": 3600_000})
 		n.want("k", "allow by ada")

@@ -10,7 +10,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
-	"github.com/sluice-relay/sluice/internal/aep/summary"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -20,6 +19,13 @@ const (
 	maxPageTime      = time.Second
 )
 
+const (
+	// clockSlack is how far the store's clock may be behind that of the node that has asked.
+	clockSlack = 10 * time.Minute
+	// maxSorted bounds the records of one session that a page sorts. A larger session is found by a scan.
+	maxSorted = 10_000
+)
+
 // ListQuery selects a page of records.
 type ListQuery struct {
 	Fleet string    // "" for all that the reader sees
@@ -27,6 +33,24 @@ type ListQuery struct {
 	Since time.Time // of the last change
 	After uint64    // the Next of the previous page
 	Limit int
+
+	// Each of these is zero for any.
+	AskedSince, AskedBefore time.Time
+	By                      string // has answered in some round, or stopped it
+	Session, Key            string
+}
+
+// selects reports whether a record matches what each of its readers may know of it.
+func (q *ListQuery) selects(r *Record) bool {
+	matches := func(want, got string) bool { return want == "" || want == got }
+	asked := r.firstAsked()
+	isInPeriod := !asked.Before(q.AskedSince) && (q.AskedBefore.IsZero() || asked.Before(q.AskedBefore))
+	return isInPeriod && matches(q.State, r.State) && matches(q.Session, r.Session) && matches(q.Key, r.Key)
+}
+
+// selectsShown goes by what the reader sees, so that it gives no hidden name away.
+func (q *ListQuery) selectsShown(a *aep.Approval) bool {
+	return q.By == "" || a.By == q.By || a.EndedBy == q.By || slices.ContainsFunc(a.Earlier, func(p aep.ApprovalRound) bool { return p.By == q.By })
 }
 
 // List returns the records that g may see, in the order of their last changes (R5050). It blocks.
@@ -41,34 +65,60 @@ func (k *Keeper) List(g *auth.Grant, q ListQuery) (aep.ApprovalPage, error) {
 	}
 	ctx, cancel := k.context()
 	defer cancel()
-	var err error
-	if isLive(q.State) {
-		err = k.listLive(ctx, q, p.add)
-	} else {
-		stored := history.RecordQuery{Fleet: q.Fleet, AllFleets: q.Fleet == "", Since: q.Since, After: q.After}
-		err = k.records.List(ctx, stored, func(s history.Stored) bool { return p.add(s, s.Revision) })
-	}
+	err := k.visitCandidates(ctx, q, p.add)
 	return p.page, err
 }
 
-// listLive finds the records of a live state in the index, so it reads none that has ended. visit
-// also gets the revision that the index has, because the store's may be later than the next one's.
-func (k *Keeper) listLive(ctx context.Context, q ListQuery, visit func(history.Stored, uint64) bool) error {
-	if err := k.awaitIndex(ctx); err != nil {
-		return err
-	}
-	known, err := k.indexed(q)
+// visitCandidates visits at least the records that q selects, each with its position among them.
+func (k *Keeper) visitCandidates(ctx context.Context, q ListQuery, visit func(history.Stored, uint64) bool) error {
+	known, isComplete, err := k.named(ctx, q)
 	if err != nil {
 		return err
 	}
+	if !isComplete {
+		stored := history.RecordQuery{Fleet: q.Fleet, AllFleets: q.Fleet == "", Since: q.Since, After: q.After}
+		if earliest := q.AskedSince.Add(-clockSlack); earliest.After(q.Since) { // no change precedes the asking
+			stored.Since = earliest
+		}
+		return k.records.List(ctx, stored, func(s history.Stored) bool { return visit(s, s.Revision) })
+	}
 	slices.SortFunc(known, func(a, b history.Stored) int { return cmp.Compare(a.Revision, b.Revision) })
 	for _, name := range known {
+		// Its revision may by now be later than the next one's.
 		s, err := k.records.Get(ctx, name.Fleet, name.ID)
 		if err != nil || !visit(s, name.Revision) {
 			return err
 		}
 	}
 	return nil
+}
+
+// named returns the Fleet, ID and Revision of the candidates, if it can find them without a scan.
+func (k *Keeper) named(ctx context.Context, q ListQuery) (known []history.Stored, isComplete bool, err error) {
+	switch {
+	case isLive(q.State):
+		if err = k.awaitIndex(ctx); err == nil {
+			known, err = k.indexed(q)
+		}
+		return known, true, err
+	case q.Fleet == "" || q.Session == "":
+		return nil, false, nil
+	}
+	count := 0
+	add := func(s history.Stored) bool {
+		if s.Revision > q.After && !s.Changed.Before(q.Since) {
+			known = append(known, history.Stored{Fleet: s.Fleet, ID: s.ID, Revision: s.Revision})
+		}
+		count++
+		return count <= maxSorted
+	}
+	if q.Key != "" {
+		s, err := k.records.Get(ctx, q.Fleet, idOf(q.Fleet, q.Session, q.Key))
+		isComplete = add(s)
+		return known, isComplete, err
+	}
+	err = k.records.OfSession(ctx, q.Fleet, prefixOf(q.Fleet, q.Session), add)
+	return known, count <= maxSorted, err
 }
 
 // indexed returns the Fleet, ID and Revision of the live records that a query selects.
@@ -95,7 +145,7 @@ func (k *Keeper) LostQuestion(fleets []*hub.Fleet, session string) (*hub.Fleet, 
 		return nil, nil
 	}
 	q := k.find(idOfSession(session))
-	if q == nil || !slices.Contains(fleets, q.fleet) || isBuffered(q.fleet, session, (&Record{Nonce: q.nonce}).questionID()) {
+	if q == nil || !slices.Contains(fleets, q.fleet) || isBuffered(q.fleet, session, eventID(q.nonce, requestedSeq)) {
 		return nil, nil
 	}
 	ctx, cancel := k.context()
@@ -148,56 +198,17 @@ func (p *pager) addIfSelected(s history.Stored) error {
 	for hasLapsed := true; hasLapsed; {
 		hasLapsed = p.k.lapse(r, p.began)
 	}
-	if p.query.State != "" && r.State != p.query.State {
+	if !p.query.selects(r) {
 		return nil
 	}
-	question, err := r.eventFor(p.grant, r.requested())
-	if question == nil {
+	a, err := r.shownTo(p.grant)
+	if err != nil || a == nil || !p.query.selectsShown(a) {
 		return err
 	}
-	a := aep.Approval{
-		Fleet: r.Fleet, Session: r.Session, Key: r.Key, QuestionSession: r.OwnSession(), Agent: r.Agent, State: r.State,
-		Prompt: question.DataString("prompt"), AskedAt: r.Asked, ExpiresAt: r.Expires,
-	}
-	if r.State == Taken {
-		a.TakenAt = r.Ended
-	}
-	if err := r.showAnswer(p.grant, &a); err != nil {
-		return err
-	}
-	p.page.Questions = append(p.page.Questions, a)
+	p.page.Questions = append(p.page.Questions, *a)
 	p.textBytes += len(a.Session) + len(a.Key) + len(a.Agent) + len(a.Prompt) + len(a.Option) + len(a.Text) + len(a.Values) + len(a.By)
+	for _, name := range a.From {
+		p.textBytes += len(name)
+	}
 	return nil
-}
-
-// showAnswer adds to a what g may see of the record's answer.
-func (r *Record) showAnswer(g *auth.Grant, a *aep.Approval) error {
-	if r.Answer == nil {
-		return nil
-	}
-	answered := r.answered()
-	answer, err := r.eventFor(g, answered)
-	if answer == nil {
-		return err
-	}
-	a.Option = answer.DataString("answer", "option")
-	a.Text = answer.DataString("answer", "text")
-	if !hides(g.Capture, answered.Capture) {
-		a.Values = r.Answer.Values
-	}
-	a.By = r.Answer.By
-	a.AnsweredAt = r.Answer.At
-	return nil
-}
-
-// eventFor returns one of the record's events as a subscriber with g gets it, or nil (R5051).
-func (r *Record) eventFor(g *auth.Grant, e event) (*aep.Event, error) {
-	ev, err := parseEvent(r.textIn(r.OwnSession(), e))
-	if err != nil || (g.Filter != nil && !g.Filter.Match(ev)) {
-		return nil, err
-	}
-	if g.Capture == aep.NoCeiling {
-		return ev, nil
-	}
-	return parseEvent(summary.TextAt(ev, g.Capture))
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/entry"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
@@ -47,6 +48,7 @@ func (k *Keeper) publishAll(f *hub.Fleet, records []*Record, acks ...event) erro
 			purged = append(purged, r.OwnSession())
 		}
 		missing := r.eventsAfter(max(r.Sent, done.sent), func(id string) bool { return !purges && isBuffered(f, r.OwnSession(), id) })
+		k.logLostAllows(r, missing)
 		events = r.appendOwn(events, append(missing, acks...))
 		next[q] = progress{sent: max(done.sent, r.stage()), isPurged: done.isPurged || r.Purge}
 	}
@@ -67,6 +69,21 @@ func (k *Keeper) publishAll(f *hub.Fleet, records []*Record, acks ...event) erro
 	return nil
 }
 
+// logLostAllows goes by the events, so that it also covers what "sluice history void" has changed.
+func (k *Keeper) logLostAllows(r *Record, events []event) {
+	for _, e := range events {
+		if e.loser != "" {
+			k.hub.Log.Info("an Allow no longer counts", "cause", lossCauses[e.Reason], "fleet", r.Fleet, "session", r.Session, "key", r.Key, "by", e.loser)
+		}
+	}
+}
+
+var lossCauses = map[string]string{
+	aep.ReasonSetAside: "it is set aside, because a call's from lacks its approver",
+	aep.ReasonRevoked:  "it is set aside, because its approver's token is revoked",
+	Void:               "it is void, because it may have been taken since a backup",
+}
+
 func (r *Record) appendOwn(own []store.OwnEvent, events []event) []store.OwnEvent {
 	for _, e := range events {
 		own = append(own, store.OwnEvent{Session: r.OwnSession(), Text: r.textIn(r.OwnSession(), e)})
@@ -81,7 +98,7 @@ func (r *Record) eventsAfter(sent stage, isStored func(id string) bool) (events 
 		sent = max(sent, stageAnswered)
 	}
 	for s := sent + 1; s <= r.stage(); s++ {
-		if some := r.eventsOf(s); len(some) > 0 && !isStored(r.eventID(some[len(some)-1].Seq)) {
+		if some := r.eventsOf(s); len(some) > 0 && !isStored(eventID(r.Nonce, some[len(some)-1].Seq)) {
 			events = append(events, some...)
 		}
 	}

@@ -25,12 +25,12 @@ const (
 	Denied    State = "denied"
 	Expired   State = "expired"
 	Withdrawn State = "withdrawn"
-	Void      State = "void" // its approver was revoked, or the store was restored
+	Void      State = "void" // the store was restored
 )
 
 const (
 	// formatVersion must grow with each new member, because a relay drops the members that it
-	// does not know when it writes a record.
+	// does not know when it writes a record. Only those of the rounds can be lost safely.
 	formatVersion = 1
 
 	// sessionDigits of a record's ID stand for the asking session, and the others for the key.
@@ -56,14 +56,14 @@ type Record struct {
 	Boot    string `json:"boot"`
 	Batch   uint64 `json:"batch"` // the log's last one when it was asked
 
-	// What the first call has fixed.
+	// What the first call has fixed. But Nonce, From and Asked are those of the present round.
 	Agent      string         `json:"agent"`
 	Capture    string         `json:"capture"`
 	Attributes jsontext.Value `json:"attributes"`
 	Owner      string         `json:"owner,omitzero"`
 	From       []string       `json:"from,omitzero"`
 	Data       jsontext.Value `json:"data,omitzero"` // without the members that the relay writes
-	Digest     string         `json:"digest"`        // of Data, which a deletion blanks
+	Digest     string         `json:"digest"`        // of Data, which a deletion blanks, and of the binding
 	Asked      time.Time      `json:"asked"`
 	Expires    time.Time      `json:"expires"`
 
@@ -73,6 +73,13 @@ type Record struct {
 	Taker      string    `json:"taker,omitzero"` // a hash
 	Repeatable bool      `json:"repeatable,omitzero"`
 	Deleted    bool      `json:"deleted,omitzero"` // its texts are blank
+
+	// From the second round on; see rounds.go.
+	First   time.Time `json:"first,omitzero"` // when the first was asked
+	Rounds  int       `json:"rounds,omitzero"`
+	Past    []Round   `json:"past,omitempty"`
+	Named   []string  `json:"named,omitempty"`  // whom the previous round did not name
+	Widened bool      `json:"widened,omitzero"` // some round had such a name
 
 	// The progress of its events.
 	NextSeq int64 `json:"next_seq"`

@@ -125,7 +125,7 @@ func unlessAbsent(err error) error {
 func (k *Keeper) hasMarker(r *Record) bool {
 	follows := func(session string) bool {
 		marker := k.journal.DeletionOf(r.Fleet, session)
-		return marker.Batch > r.Batch && marker.Time >= r.Asked.UnixMilli()
+		return marker.Batch > r.Batch && marker.Time >= r.firstAsked().UnixMilli()
 	}
 	return follows(r.Session) || follows(r.OwnSession())
 }

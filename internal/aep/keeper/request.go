@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/digest"
 	"github.com/sluice-relay/sluice/codec/form"
 )
 
@@ -21,7 +22,7 @@ const (
 	maxNameBytes = 256 // of a key, a taker, an agent and a grant
 	maxFrom      = 64
 
-	defaultTimeout = 3 * 24 * time.Hour
+	defaultTimeout = 14 * 24 * time.Hour
 	maxTimeout     = 90 * 24 * time.Hour
 	maxWait        = 25 * time.Second
 )
@@ -56,6 +57,7 @@ type request struct {
 	From       jsontext.Value `json:"from"` // raw, because null must not let anybody answer
 	TimeoutMS  int64          `json:"timeout_ms"`
 	Taker      string         `json:"taker"`
+	Binding    string         `json:"binding"` // stands for what Data does not show
 	Repeatable bool           `json:"repeatable"`
 	WaitMS     int64          `json:"wait_ms"`
 }
@@ -66,13 +68,15 @@ type members = map[string]jsontext.Value
 var (
 	ownData       = []string{"expires_at", "for", "respond_via"}
 	ownAttributes = append(strings.Fields("aep id type time source agent session seq epoch run step cause subject severity capture data"),
-		aep.AttrKept, aep.AttrAsker, aep.AttrKey, aep.AttrBy, aep.AttrReason, aep.AttrFleet,
+		aep.AttrKept, aep.AttrAsker, aep.AttrKey, aep.AttrBy, aep.AttrReason, aep.AttrNamed, aep.AttrFleet,
 		aep.AttrOwner, aep.AttrHolder, aep.AttrExclusive, aep.AttrUnowned)
 )
 
 // call is a valid request.
 type call struct {
 	asked      *Record // as it would be stored if its key were new
+	unbound    string  // its digest without the binding, as a first call without one has left it
+	rounded    string  // a number in its data that the digest rounds, or ""
 	taker      string
 	repeatable bool
 	wait       time.Duration
@@ -106,7 +110,14 @@ func parseCall(fleet string, body []byte, now time.Time) (*call, error) {
 	if r.Digest, err = aep.DigestOf(r.Data); err != nil {
 		return nil, err
 	}
-	return &call{asked: r, taker: hashOf(q.Taker), repeatable: q.Repeatable, wait: time.Duration(q.WaitMS) * time.Millisecond}, nil
+	c := &call{
+		asked: r, unbound: r.Digest, rounded: digest.RoundedNumber(r.Data),
+		taker: hashOf(q.Taker), repeatable: q.Repeatable, wait: time.Duration(q.WaitMS) * time.Millisecond,
+	}
+	if q.Binding != "" { // within the digest, so that 1.13 neither drops nor ignores it
+		r.Digest = hashOf(c.unbound, q.Binding)
+	}
+	return c, nil
 }
 
 func (q *request) check() error {

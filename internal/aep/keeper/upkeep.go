@@ -126,8 +126,8 @@ func (k *Keeper) review(q *question) error {
 	return nil
 }
 
-// sweep finds the answers whose approvers have been revoked, and the live questions that this node
-// has evicted from its list of sessions. It runs only while the index has a question.
+// sweep finds the live questions that this node has evicted from its list of sessions.
+// It runs only while the index has a question.
 func (k *Keeper) sweep() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -140,10 +140,7 @@ func (k *Keeper) sweep() {
 	shown := 0
 	for q := range k.walkLocked {
 		mayShow := isLive(q.state) && q.recent == nil && shown < maxShownAgain && now.Sub(q.shownAgain) >= q.showPause
-		switch {
-		case q.approver != nil && k.hub.Auth.IsRevoked(*q.approver):
-			k.enqueueLocked(q)
-		case mayShow && !k.store.Restoring() && !q.fleet.Summaries.IsUnended(sessionOf(q.id)):
+		if mayShow && !k.store.Restoring() && !q.fleet.Summaries.IsUnended(sessionOf(q.id)) {
 			q.noteLostCard(now)
 			shown++
 			k.enqueueLocked(q)

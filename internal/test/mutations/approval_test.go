@@ -49,7 +49,7 @@ var approvalTrials = []trial{
 	{"internal/aep/keeper", "^TestAForm", map[string][]mutation{
 		"internal/aep/keeper/request.go": {{"fields of a kept form", `«data.Kind != "form"»`, "true"}},
 		"internal/aep/keeper/events.go":  {{"level of values", "«a.Values != nil»", "false"}},
-		"internal/aep/keeper/list.go":    {{"values under a ceiling", "«!hides(g.Capture, answered.Capture)»", "true"}},
+		"internal/aep/keeper/shown.go":   {{"values under a ceiling", "«!hides(g.Capture, answered.Capture)»", "true"}},
 		"internal/aep/keeper/record.go": {
 			{"values after a deletion", "r.Answer.Values = «nil»", "r.Answer.Values"},
 			{"room for values", `«f.Type == "string"»`, "false"},
@@ -70,7 +70,7 @@ var approvalTrials = []trial{
 			{"people of a question", "From: «q.For»", "nil"},
 		},
 	}},
-	{"internal/aep/keeper", "^Test(AKeyBelongs|TheFirst|AnAllow|OnlyThe|AnAnswer|AQuestionExp|ARestore|AWith|ADeletion|AnUnread)", map[string][]mutation{
+	{"internal/aep/keeper", "^Test(AKeyBelongs|TheFirst|AnAllow|OnlyThe|AnAnswer|AQuestionExp|ARestore|ARound|AWith|ADeletion|AnUnread)", map[string][]mutation{
 		"internal/aep/keeper/ask.go": {
 			{"right to the asking session", `; «reason != ""» {`, "false"},
 			{"asker of a key", "«r.Asker != g.Asker()»", "false"},
@@ -78,9 +78,12 @@ var approvalTrials = []trial{
 			{"no owner with from", "if «r.From != nil» ||", "false"},
 			{"owner of the asking session", "«f.OwnerOf(r.Session)»", `""`},
 			{"owner of a new session", "«g.OwnerOfNew()»", `""`},
-			{"take of another question", "|| «c.differsFrom(r)»", "false"},
-			{"wording of a call", "«c.asked.Digest != r.Digest»", "false"},
-			{"approver of a call", "«!slices.Contains(from, r.Answer.By)»", "false"},
+			{"wording of a call", "«r.Digest != c.asked.Digest»", "false"},
+			{"rounded number of a call", `«c.rounded == ""» &&`, "true"},
+			{"rounded number of a record", `digest.RoundedNumber(«r.Data»)`, "nil"},
+			{"approver of a call", "«!slices.Contains(c.asked.From, r.Answer.By)»", "false"},
+			{"approver of a take", "(«r.State == Taken» ||", "false"},
+			{"call that relies on the first list", "return «r.Widened»", "false"},
 			{"taker of an answer", "«r.Taker == c.taker»", "true"},
 			{"repeatable take", "(«r.Repeatable» &&", "true"},
 			{"repeatable call", "&& «c.repeatable»)", "true"},
@@ -91,10 +94,21 @@ var approvalTrials = []trial{
 			{"read after a guess", "case «isGuess»:", "false"},
 			{"boot of a record", "«r.Boot != k.store.Boot()»", "false"},
 			{"expiry of a record", "«!now.Before(r.Expires)»", "false"},
-			{"revoked approver", "«k.hub.Auth.IsRevoked(*r.Answer.Approver)»", "false"},
 			{"marker of an older node", "«k.hasMarker(r)»", "false"},
 		},
+		"internal/aep/keeper/rounds.go": {
+			{"take of another question", "|| «c.differsFrom(r)»", "false"},
+			{"round after the end", "«!r.isLive()» ||", "r.State == Denied"},
+			{"approver who is not listed", "«!slices.Contains(from, r.Answer.By)»", "false"},
+			{"revoked approver", "«k.hub.Auth.IsRevoked(*r.Answer.Approver)»", "false"},
+			{"late access file", "«now.Sub(r.Answer.At) < unknownGrace»", "false"},
+			{"missing access file", "«!k.hub.Auth.HasFile()»", "false"},
+			{"owner of a question", `«r.Owner == ""»`, "true"},
+			{"list that returns", "«past.List == list»", "false"},
+			{"events of an earlier round", "if «r.owesEvents()»", "false"},
+		},
 		"internal/aep/keeper/command.go": {
+			{"Allow for an earlier round", "«checked.Option != optionDeny») {", "false"},
 			{"sender for the owner", "«!g.MayAnswer(r.Owner)»", "false"},
 			{"filter of a sender", "&& «r.isWithin(g.Filter)»", "true"},
 			{"sender of a repeat", "hashOf(«g.Holder()»,", `""`},
@@ -106,7 +120,7 @@ var approvalTrials = []trial{
 			{"final Deny", "«a.Option == optionDeny»", "false"},
 		},
 		"internal/aep/keeper/record.go":  {{"version of a record", "«r.Version != formatVersion»", "false"}},
-		"internal/aep/keeper/request.go": {{"people of a kept question", "From: «r.From»", "nil"}},
+		"internal/aep/keeper/request.go": {{"people of a kept question", "From: «r.From»", "nil"}, {"binding of a call", `«q.Binding != ""»`, "false"}},
 		"internal/aep/hub/rights.go": {
 			{"event in a question's session", "«aep.IsKeptSession(ev.Session())»", "false"},
 			{"claim on a question's session", "«aep.IsKeptSession(session)»", "false"},

@@ -120,6 +120,18 @@ func TestPreflightNeedsNoToken(t *testing.T) {
 	}
 }
 
+// Covers R36.
+func TestAPreflightLetsPagesOnlyListQuestions(t *testing.T) {
+	t.Parallel()
+	f := fixture.StartWithToken(t, nil)
+	for method, want := range map[string]string{"GET": "* 0", "POST": " ", "DELETE": " "} {
+		r := f.Do(t, "OPTIONS", f.Request("OPTIONS", "/questions", "Origin: https://elsewhere.example", "Access-Control-Request-Method: "+method))
+		if got := r.Header.Get("Access-Control-Allow-Origin") + " " + r.Header.Get("Access-Control-Max-Age"); got != want {
+			t.Errorf("for %s, the origin and age are %q, want %q", method, got, want)
+		}
+	}
+}
+
 // Covers R35.
 func TestCORSOnRefusals(t *testing.T) {
 	t.Parallel()

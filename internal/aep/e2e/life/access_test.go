@@ -120,7 +120,7 @@ func (l *life) limitBuffers(string) {
 	l.reload()
 }
 
-// revoke replaces the approver's token, which voids the Allows that nobody has taken (R5018).
+// revoke replaces the approver's token, after which no call gets her Allows (R5029). The worker then gives them up.
 func (l *life) revoke(fleet string) {
 	l.revoked = append(l.revoked, l.token(fleet, approver))
 	if fleet == guest {
@@ -129,7 +129,14 @@ func (l *life) revoke(fleet string) {
 	}
 	l.issue(fleet, approver)
 	l.reload()
-	l.endQuestions("void", func(q *question) bool { return q.fleet == fleet && q.state == "answered" && q.by == approver })
+	for _, q := range l.questions {
+		if q.fleet == fleet && q.state == "answered" && q.by == approver {
+			var got outcome
+			_ = l.anyNode().try(l.asking(q), &got) // a recent answer gets 503
+			l.must("a revoked Allow is not handed out", unless(got.State != "answered", "%v: %+v", q, got))
+			l.giveUp(q)
+		}
+	}
 }
 
 // renew replaces the signed tokens. They have the same subjects, so nothing else changes.

@@ -26,6 +26,7 @@ var operations = map[string]operation{
 	"flood":     {do: (*life).flood, weight: 1},
 	"answer":    {do: (*life).answer, weight: 3},
 	"misanswer": {do: (*life).misanswer, weight: 1},
+	"handover":  {do: (*life).handOver, weight: 2},
 	"take":      {do: (*life).take, weight: 2},
 	"withdraw":  {do: (*life).withdraw, weight: 1},
 

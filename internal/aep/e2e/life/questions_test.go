@@ -20,6 +20,7 @@ type question struct {
 	timeout           time.Duration // 0 for the default, which outlasts a life
 	from              []string
 	isForApprover     bool // nobody else may answer
+	handovers         int
 
 	// What the relay has said of it.
 	session    string
@@ -59,13 +60,17 @@ type outcome struct {
 // put is one call of a worker's ask.
 func (l *life) put(q *question) (got outcome) {
 	l.t.Helper()
+	l.call("a question can be asked", l.asking(q), &got)
+	return got
+}
+
+func (l *life) asking(q *question) request {
 	members := object{"session": q.asker, "key": q.key, "agent": agent, "taker": unique(), "timeout_ms": q.timeout.Milliseconds()}
 	if q.from != nil {
 		members["from"] = q.from
 	}
 	body := `{"data":` + wording(q.prompt, q.size) + "," + encode(members)[1:]
-	l.call("a question can be asked", request{l.token(q.fleet, worker), "POST /questions", body}, &got)
-	return got
+	return request{l.token(q.fleet, worker), "POST /questions", body}
 }
 
 // open asks a new question, and adds it to the model. The approver reads one that will stay.
@@ -80,14 +85,40 @@ func (l *life) open(q *question) *question {
 	l.questions = append(l.questions, q)
 	l.hasAsked = true
 	if q.timeout == 0 {
-		l.soon("a new question's text can be read", func() error {
-			asked, err := l.anyNode().text(l.token(q.fleet, approver), q)
-			q.id = asked.ID
-			q.digest, _ = digest.Of(asked.Data)
-			return err
-		})
+		l.readCard(q)
 	}
 	return q
+}
+
+// readCard waits for the request of a round that the model does not know yet.
+func (l *life) readCard(q *question) {
+	l.soon("a new question's text can be read", func() error {
+		asked, err := l.anyNode().text(l.token(q.fleet, approver), q)
+		if err = cmp.Or(err, unless(asked.ID != q.id, "%v is still in its last round", q)); err == nil {
+			q.id = asked.ID
+			q.digest, _ = digest.Of(asked.Data)
+		}
+		return err
+	})
+}
+
+// handOver names somebody else, which sets an Allow aside, and then the approver again (R5029).
+// 1.13 would ignore that.
+func (l *life) handOver(string) {
+	q := l.pick("open", "answered")
+	if q == nil || q.from == nil || q.handovers == 3 || slices.Contains(l.programs, l.previous) {
+		return
+	}
+	q.handovers++
+	old := q.response("allow")
+	for _, from := range [][]string{{unique()[:8]}, {approver, unique()[:8]}} {
+		q.from = from
+		got := l.put(q)
+		l.must("a call hands a question over", unless(got.State == "open", "%v: %+v", q, got))
+		l.readCard(q)
+	}
+	q.state = "open"
+	l.wantRefusal("an Allow for an earlier round is refused", q, approver, old)
 }
 
 // openUnderFreeKey takes the lowest key that the model lacks, so a forgotten one is soon used again.
@@ -96,7 +127,7 @@ func (l *life) openUnderFreeKey(q *question) {
 		q.asker = l.job(i % 3)
 		q.key = fmt.Sprint("order-", i)
 	}
-	if l.random.IntN(4) == 0 {
+	if l.random.IntN(2) == 0 {
 		q.from = []string{approver}
 	}
 	l.open(q)
@@ -213,9 +244,18 @@ func (l *life) takeOnce(q *question) {
 
 func (l *life) withdraw(string) {
 	if q := l.pick("open", "answered"); q != nil {
-		line := fmt.Sprintf("DELETE /questions?session=%s&key=%s", q.asker, q.key)
-		l.call("a question can be withdrawn", request{l.token(q.fleet, worker), line, ""}, nil)
-		q.state = "withdrawn"
+		l.giveUp(q)
+	}
+}
+
+// giveUp withdraws a live question, unless 1.13 has voided it for its approver's sake.
+func (l *life) giveUp(q *question) {
+	var got outcome
+	line := fmt.Sprintf("DELETE /questions?session=%s&key=%s", q.asker, q.key)
+	l.call("a question can be withdrawn", request{l.token(q.fleet, worker), line, ""}, &got)
+	q.state = "withdrawn"
+	if got.State == "void" && slices.Contains(l.programs, l.previous) {
+		q.state = got.State
 	}
 }
 

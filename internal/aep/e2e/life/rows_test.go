@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // row has what a life reads of a session, in a list or a watch.
@@ -71,7 +72,7 @@ func (n *node) text(token string, q *question) (message, error) {
 }
 
 func (q *question) findText(events []message) (asked message, isFound bool) {
-	for _, e := range events {
+	for _, e := range slices.Backward(events) { // the latest round
 		if e.Type == "attention.requested" && bytes.Contains(e.Data, []byte(q.prompt)) {
 			return e, true
 		}

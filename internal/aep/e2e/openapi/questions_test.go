@@ -26,6 +26,11 @@ func (c checker) questions() {
 	c.want(200, call("DELETE /questions?session=job&key=withdrawn"))
 	next := fixture.Submatch(c.t, `"next":"(.*?)"`, string(c.want(200, call("GET /questions?limit=1")).Body))
 	c.want(200, call("GET /questions?since=1h&state=withdrawn&fleet=default&page="+next))
+	for _, name := range []string{"ada", "bob"} {
+		c.want(200, ask.with(`{"binding":"b","from":["`+name+`"],`+body("handed", "Why?")[1:]))
+	}
+	c.want(200, call("GET /questions?asked_since=1h&asked_before=2100-01-01T00:00:00Z&session=job&key=handed"))
+	c.want(200, call("GET /questions?by=(plain)"))
 
 	c.want(400, call("GET /questions?state=odd"))
 	c.want(400, ask.with("{}"))
