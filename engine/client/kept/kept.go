@@ -44,7 +44,8 @@ type Question struct {
 	Attributes map[string]any `json:"attributes,omitempty"`
 	From       []string       `json:"from,omitempty"`
 	Repeatable bool           `json:"repeatable,omitempty"`
-	Timeout    time.Duration  `json:"-"` // 0 leaves it to the relay
+	Binding    string         `json:"binding,omitempty"` // must be the first call's too, and is never published
+	Timeout    time.Duration  `json:"-"`                 // 0 leaves it to the relay
 	NoWait     bool           `json:"-"`
 	// OnOpen, unless nil, is called once if the call begins to wait.
 	OnOpen func(Result) `json:"-"`
