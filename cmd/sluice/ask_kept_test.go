@@ -76,7 +76,7 @@ func TestAskWithAKeyExitsWithTheOutcome(t *testing.T) {
 	asJSON("late", "--timeout", "1ms", "Deploy?").exits(t, 4, `{"outcome":"timeout"}`)
 	asJSON("k", "--no-wait", "Deploy?").exits(t, 75, `{"outcome":"pending"}`)
 	w.respond(w.question(), 0, "--option", "allow")
-	for _, other := range [][]string{{"Delete?"}, {"--label", "prod", "Deploy?"}, {"--command", "ls", "Deploy?"}, {"--for", "bob", "Deploy?"}} {
+	for _, other := range [][]string{{"Delete?"}, {"--label", "prod", "Deploy?"}, {"--command", "ls", "Deploy?"}, {"--project-name", "other", "Deploy?"}} {
 		asJSON("k", other...).exits(t, 1, `{"outcome":"differs"}`)
 	}
 	w.askAs("other", "--key", "k", "Deploy?").exits(t, 1, "")
@@ -138,6 +138,77 @@ func TestAskWithAKeyFailsAtOnce(t *testing.T) {
 	old := httptest.NewServer(http.NotFoundHandler())
 	defer old.Close()
 	f([]string{"SLUICE_URL=" + old.URL}, 1, "upgrade", args...)
+	previous := httptest.NewServer(http.HandlerFunc(refuseBinding))
+	defer previous.Close()
+	f([]string{"SLUICE_URL=" + previous.URL}, 1, "refuses: it cannot bind a key to its action: upgrade it", args...)
+}
+
+// refuseBinding answers as 1.13 does.
+func refuseBinding(w http.ResponseWriter, _ *http.Request) {
+	http.Error(w, `the body is not a valid question: json: cannot unmarshal JSON string into Go keeper.request: unknown object member name "binding"`, http.StatusBadRequest)
+}
+
+// Each pair is published alike. Covers R5061.
+func TestAskBindsAKeyToItsWholeAction(t *testing.T) {
+	t.Parallel()
+	w := newKeptWorld(t)
+	long := strings.Repeat("true; ", 2000)
+	for i, pair := range [][2][]string{
+		{{"--project-name", "shop", "Deploy?"}, {"--project-name", "bank", "Deploy?"}},
+		{{"Mail ann@example.com?"}, {"Mail eve@example.com?"}},
+		{{"--label", "ann@example.com", "Mail?"}, {"--label", "eve@example.com", "Mail?"}},
+		{{"--option", "allow=ann@example.com", "Mail?"}, {"--option", "allow=eve@example.com", "Mail?"}},
+		{{"--command", long + "ls", "Run?"}, {"--command", long + "rm", "Run?"}},
+	} {
+		key := []string{"--json", "--key", fmt.Sprint(i)}
+		w.ask(append(append(key, "--no-wait"), pair[0]...)...).exits(t, 75, `{"outcome":"pending"}`)
+		other := w.ask(append(key, pair[1]...)...)
+		other.exits(t, 1, `{"outcome":"differs"}`)
+		if !strings.Contains(other.stderr.String(), "--project-name") {
+			t.Errorf("the message is %q", other.stderr.String())
+		}
+		w.ask(append(append(key, "--no-wait"), pair[0]...)...).exits(t, 75, `{"outcome":"pending"}`)
+	}
+}
+
+// Covers R5061.
+func TestAskWithAKeyPublishesNoTypedText(t *testing.T) {
+	t.Parallel()
+	w := newKeptWorld(t)
+	row := w.pending("--key", "k", "--text", "The code?")
+	w.respond(row, 0, "--text", "tangerine")
+	w.ask("--key", "k", "--text", "The code?").exits(t, 0, "Answered by ada: tangerine")
+	var events string
+	poll.Until(t, "the answer's event", func() bool {
+		events = fmt.Sprint(w.events(row))
+		return strings.Contains(events, "[filled in]")
+	})
+	if strings.Contains(events, "tangerine") {
+		t.Errorf("the text is published: %s", events)
+	}
+}
+
+// Covers R5062, R5064.
+func TestAskWithAKeyHandsOverAndWaitsForAHeldAllow(t *testing.T) {
+	t.Parallel()
+	w := newKeptWorld(t)
+	args := func(people string, flags ...string) []string {
+		return append(flags, "--key", "k", "--for", people, "Deploy?")
+	}
+	w.pending(args("bob")...)
+	row := w.pending(args("ada")...)
+	if people := fmt.Sprint(row.Questions[0].Data["for"]); people != "[ada]" {
+		t.Fatalf("the question is for %s", people)
+	}
+	w.respond(row, 0, "--option", "allow")
+
+	// The list of bob cannot return yet, so the relay answers 503.
+	w.ask(args("bob", "--no-wait", "--json")...).exits(t, 75, `{"outcome":"pending"}`)
+	held := w.ask(args("bob")...)
+	poll.Until(t, "the 503", func() bool { return strings.Contains(held.stderr.String(), "503") })
+	w.pending(args("cy")...)
+	w.ask("--key", "k", "--withdraw").exits(t, 0, "withdrawn")
+	held.exits(t, 3, "")
 }
 
 // The two jobs differ in home, folder, user and secret. Covers R5060, R5061.
@@ -148,7 +219,7 @@ func TestAskWithAKeyRedactsAlikeOnEveryHost(t *testing.T) {
 		home := t.TempDir()
 		env := append(w.as(grantToken("ci")), "HOME="+home, "USER="+name, "PIN=pin-of-"+name)
 		args := []string{
-			"ask", "--key", "k", "--label", "nightly", "--secret-env", "PIN", "--project-name", "shop-" + name, "--for", "ada",
+			"ask", "--key", "k", "--label", "nightly", "--secret-env", "PIN", "--project-name", "shop", "--for", "ada",
 			"--command", "deploy " + home + "/app pin-of-" + name, "Tell bob@example.com?",
 		}
 		cmd, _ := cmdtest.Command(t, env, append(args, flags...)...)
@@ -162,7 +233,7 @@ func TestAskWithAKeyRedactsAlikeOnEveryHost(t *testing.T) {
 	if data["prompt"] != prompt || data["command"] == nil || fmt.Sprint(data["for"]) != "[ada]" {
 		t.Errorf("question: %v", data)
 	}
-	if row.Agent != "ask" || row.Project != "shop-first" || row.Person != "first" {
+	if row.Agent != "ask" || row.Project != "shop" || row.Person != "first" {
 		t.Errorf("row: %+v", row)
 	}
 	sum := sha256.Sum256([]byte("k"))
@@ -180,12 +251,13 @@ func TestAskWithAKeyInARetriedJob(t *testing.T) {
 	t.Parallel()
 	w := newKeptWorld(t)
 	for signal, code := range map[os.Signal]int{syscall.SIGTERM: 1, syscall.SIGINT: diedOfSignal} {
-		a := w.askAs("ci", "--key", "deploy-7", "Deploy abc?").waiting(t)
+		a := w.askAs("ci", "--key", "deploy-7", "--project-name", "shop", "Deploy abc?").waiting(t)
 		fixture.NoError(t, a.Process.Signal(signal))
 		a.exits(t, code, "")
 	}
 	job := func() *asking {
-		dir := t.TempDir()
+		dir := filepath.Join(t.TempDir(), "shop")
+		fixture.NoError(t, os.MkdirAll(filepath.Join(dir, ".git"), 0o700))
 		fixture.NoError(t, os.Symlink("/bin/echo", filepath.Join(dir, "deploy")))
 		env := append(w.as(grantToken("ci")), "GITHUB_RUN_ID=7", "GITHUB_SHA=abc")
 		return w.startIn(dir, env, "/bin/sh", "-c", strings.TrimSpace(askExample(t, "outlives the job"))+" deployed")
@@ -206,8 +278,12 @@ func TestAskWithAKeyRetriesItsTake(t *testing.T) {
 	var hasLost atomic.Bool
 	relay := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: w.relay.Addr})
 	proxy := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		if requests.Add(1) == 2 {
+		switch requests.Add(1) {
+		case 2:
 			http.NotFound(out, r)
+			return
+		case 3:
+			refuseBinding(out, r)
 			return
 		}
 		response := httptest.NewRecorder()

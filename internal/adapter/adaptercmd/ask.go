@@ -92,6 +92,8 @@ of the question beside it.
 
 With --key, the relay keeps the question, and a signal ends only the wait. The same
 command, on any host, finds the question or its answer. Only one call gets an Allow.
+A key is bound to the project and the whole text, so in another folder give the same
+--project-name. A call with another --for hands the question over to those people.
 The key and the names of --for are published without redaction.
 
    sluice ask --key "deploy-$BUILD" "Deploy build $BUILD?" && ./deploy
@@ -122,7 +124,7 @@ func (a *app) askCommand() *cli.Command {
 			&cli.StringSliceFlag{Name: "for", Usage: "take an answer only from `NAME,...`; may be repeated"},
 			&cli.BoolFlag{Name: "addressed", Usage: "publish the names of --for, so that the board offers the answers only to them"},
 			&cli.BoolFlag{Name: flagDigestOptional, Usage: digestOptionalUsage},
-			&cmdline.DurationFlag{Name: "timeout", Usage: "wait this `DURATION` for an answer", Value: defaultAskTimeout, DefaultText: "1h, or 3 days with --key"},
+			&cmdline.DurationFlag{Name: "timeout", Usage: "wait this `DURATION` for an answer", Value: defaultAskTimeout, DefaultText: "1h, or 14 days with --key"},
 			&cli.StringFlag{Name: flagKey, Usage: "let the relay keep the question under `KEY`, so that it outlives this call", DefaultText: "none"},
 			&cli.BoolFlag{Name: flagNoWait, Usage: "with --key: exit with 75 while the question is open"},
 			&cli.BoolFlag{Name: flagRepeatable, Usage: "with --key: let later calls with this flag get the same answer"},

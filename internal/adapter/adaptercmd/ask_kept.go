@@ -29,6 +29,9 @@ const (
 	flagWithdraw   = "withdraw"
 )
 
+const differsAdvice = "the key belongs to another text or project, or its answer is from somebody whom --for does not name; " +
+	"nothing was spent. For another action, use a new key. For the same one in another folder, give the first call's --project-name"
+
 // questionFlags shape a question, so they cannot go with --withdraw.
 var questionFlags = []string{"command", "option", "text", "label", "for", "addressed", "timeout", flagDigestOptional, flagNoWait, flagRepeatable}
 
@@ -85,6 +88,8 @@ func (a *app) askKept(ctx context.Context, cmd *cli.Command, q hooks.Query, cfg 
 		return a.withoutAnswer(cmd, "timeout", why, exitUnanswered)
 	case kept.Open:
 		return a.withoutAnswer(cmd, "pending", why, exitPending)
+	case kept.Differs:
+		why = differsAdvice
 	case kept.Taken:
 		return a.withoutAnswer(cmd, result.State, why, exitTaken)
 	}

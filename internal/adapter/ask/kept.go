@@ -9,11 +9,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/client/kept"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/adapter/outbox"
+	"github.com/sluice-relay/sluice/internal/adapter/redact"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -23,7 +26,11 @@ const (
 	longestWait = 5 * time.Second
 )
 
-var errWaitEnded = errors.New("interrupted; run the same command again to continue")
+var (
+	errWaitEnded = errors.New("interrupted; run the same command again to continue")
+	errNoBinding = errors.New("it cannot bind a key to its action: upgrade it to Sluice 1.14 or later")
+	errHeld      = errors.New("the relay holds an answer back")
+)
 
 // Keeping says how the relay keeps a question.
 type Keeping struct {
@@ -43,14 +50,38 @@ func Kept(ctx context.Context, q hooks.Query, k Keeping, cfg Config) (kept.Resul
 	question := kept.Question{
 		Session: sessionOf(k.Key), Key: k.Key, Agent: hooks.InquiryAgent,
 		Data: event.Data, Capture: event.Capture, Attributes: event.Extra,
-		From: q.For, Timeout: q.Timeout, NoWait: k.NoWait, Repeatable: k.Repeatable,
+		Binding: bindingOf(k.Key, event, q, cfg.Redactor),
+		From:    q.For, Timeout: q.Timeout, NoWait: k.NoWait, Repeatable: k.Repeatable,
 		OnOpen: func(r kept.Result) {
 			cfg.Notice(fmt.Sprintf("waiting until %s for an answer in session %s", r.ExpiresAt.Format(time.RFC3339), r.Session))
 		},
 	}
 	link := newKeptLink(cfg)
-	result, err := kept.Ask(ctx, link, question, cmp.Or(cfg.FirstContact, firstContact))
-	return result, link.explain(ctx, err)
+	for {
+		result, err := kept.Ask(ctx, link, question, cmp.Or(cfg.FirstContact, firstContact))
+		switch {
+		case !errors.Is(err, errHeld):
+			return result, link.explain(ctx, err)
+		case k.NoWait:
+			return kept.Result{State: kept.Open}, nil
+		}
+	}
+}
+
+// bindingOf returns a hash of what tells two actions apart although their published texts are
+// equal: the project, personal data, and the end of a long text. Every host and release must
+// compute it alike (R5061).
+func bindingOf(key string, event outbox.Event, q hooks.Query, r *redact.Redactor) string {
+	project, _ := event.Extra[aep.AttrProject].(string)
+	parts := []string{key, project, r.WithoutSecrets(q.Label), r.WithoutSecrets(q.Prompt.Before + q.Prompt.Command)}
+	for _, option := range q.Options {
+		parts = append(parts, option.ID, r.WithoutSecrets(option.Label))
+	}
+	sum := sha256.New()
+	for _, part := range parts {
+		fmt.Fprintf(sum, "%d:%s", len(part), part)
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil))
 }
 
 // Withdraw ends the kept question with this key, and returns its state afterwards.
@@ -71,6 +102,9 @@ type keptLink struct {
 	relay     *client.Relay
 	retries   *client.Reconnector
 	tolerance client.Tolerance
+
+	hasResult   bool // so package kept knows the expiry
+	mayBeStored bool // an earlier request may have reached a newer node
 }
 
 func newKeptLink(cfg Config) *keptLink {
@@ -92,18 +126,38 @@ func (l *keptLink) Send(ctx context.Context, method string, query url.Values, bo
 }
 
 func (l *keptLink) Refusal(response *http.Response) error {
-	return client.AnswerError(response, client.ReadAnswer(response), l.relay.AEPAdvice())
+	body := client.ReadAnswer(response)
+	if response.StatusCode == http.StatusBadRequest && bytes.Contains(body, []byte(`unknown object member name "binding"`)) {
+		return errNoBinding
+	}
+	return client.AnswerError(response, body, l.relay.AEPAdvice())
 }
 
 func (l *keptLink) Retry(ctx context.Context, err error) error {
 	if (client.Refused(err) || client.TLSRejected(err)) && !l.tolerance.Outlasts(l.relay, err) {
 		return err
 	}
+	if errors.Is(err, errNoBinding) && !l.mayBeStored {
+		return fmt.Errorf("the relay at %s refuses: %w", l.relay, err)
+	}
+	l.mayBeStored = true
 	_ = l.retries.Wait(ctx, err) // the caller sees the context's end
+	if isHeld(err) && !l.hasResult {
+		return errHeld // before the patience for an outage ends
+	}
 	return nil
 }
 
+// isHeld reports whether the relay can neither hand out an answer nor set it aside yet (R5029).
+// Nobody has taken it, so the call can begin again.
+func isHeld(err error) bool {
+	busy, ok := errors.AsType[*client.Busy](err)
+	return ok && busy.Status == http.StatusServiceUnavailable && strings.Contains(busy.Text, " has answered")
+}
+
 func (l *keptLink) Worked() {
+	l.hasResult = true
+	l.mayBeStored = true
 	l.tolerance.Served()
 	l.retries.Connected()
 	l.retries.Reset()

@@ -64,6 +64,14 @@ func spellings(s string) []string {
 // follows the first 8 KiB of s is replaced with "[TRUNCATED]".
 func (r *Redactor) Text(s string) string { return r.text(s, maxTextBytes, prose) }
 
+// WithoutSecrets returns all of a command, however long, with its personal data.
+// The user's home directory still becomes "~".
+func (r *Redactor) WithoutSecrets(s string) string {
+	personal := *r
+	personal.keepPII = true
+	return personal.text(s, len(s), command)
+}
+
 // code is Text for a member of level metadata. It ignores configured secrets
 // short enough to occur by chance in a timestamp or a word of the protocol.
 func (r *Redactor) code(s string) string {
