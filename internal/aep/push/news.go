@@ -1,6 +1,7 @@
 package push
 
 import (
+	"encoding/json"
 	"math"
 	"slices"
 	"strings"
@@ -48,8 +49,20 @@ type inbox struct {
 
 type storedEvent struct {
 	*aep.Event
-	at         time.Time
-	addressees []string // of a question, once it has left the inbox
+	at time.Time
+
+	// Of a question, once it has left the inbox.
+	addressees []string
+	isHandover bool     // it only gives an open kept question to other people
+	named      []string // whom a handover adds
+}
+
+func (e *storedEvent) readPeople() {
+	e.addressees = e.Addressees()
+	e.isHandover = aep.IsKeptSession(e.Session()) && attribute(e.Event, aep.AttrReason) == aep.ReasonReplaced
+	if e.isHandover {
+		_ = json.Unmarshal([]byte(attribute(e.Event, aep.AttrNamed)), &e.named) // missing if it adds nobody
+	}
 }
 
 // isFor reports whether an event names nobody, or g. A plain token has no name to look for (R4362).
@@ -64,6 +77,7 @@ type news struct {
 	typ     string
 	key     key
 	first   key // of the question that this one may repeat for the terminal, or else key
+	cause   key // of the request that a handover replaces
 	owner   string
 	expires time.Time // zero for never
 	words
@@ -75,6 +89,7 @@ type notice struct {
 	grant *auth.Grant // whose filter has matched the event
 	due   time.Time
 	tries int
+	quiet bool             // a handover that is no news to this device: it only counts as waiting
 	state summary.Standing // when it was last looked up
 }
 
@@ -135,7 +150,7 @@ func (s *Service) distribute(f *hub.Fleet) {
 		}
 		for i, e := range events {
 			if e.Type() == questionType {
-				events[i].addressees = e.Addressees()
+				events[i].readPeople()
 			}
 		}
 		made := make([]*news, len(events))
@@ -178,7 +193,8 @@ func (s *Service) offer(d *device, f *hub.Fleet, events []storedEvent, made []*n
 			made[i] = newsOf(f, e.Event)
 		}
 		if n := made[i]; g.MayAnswer(n.owner) {
-			notices = append(notices, notice{news: n, grant: g, due: now.Add(n.waitFor(g))})
+			quiet := e.isHandover && !slices.Contains(e.named, g.Name)
+			notices = append(notices, notice{news: n, grant: g, due: now.Add(n.waitFor(g)), quiet: quiet})
 		}
 	}
 	s.enqueue(d, notices)
@@ -205,8 +221,11 @@ func newsOf(f *hub.Fleet, ev *aep.Event) *news {
 	}
 	// When its wait ends, an adapter asks again for the tool's own dialog, with the first
 	// question as the cause (R1421). To a person, both are one question.
-	if cause := attribute(ev, "cause"); cause != "" && !ev.AnswersByControl() {
-		n.first = keyOf(f.Name, ev.Session(), questionType, cause)
+	if cause := attribute(ev, "cause"); cause != "" {
+		n.cause = keyOf(f.Name, ev.Session(), questionType, cause)
+		if !ev.AnswersByControl() {
+			n.first = n.cause
+		}
 	}
 	n.expires, _ = time.Parse(time.RFC3339, ev.DataString("expires_at"))
 	return n
@@ -228,7 +247,12 @@ func (s *Service) enqueue(d *device, notices []notice) {
 	if !s.hasLocked(d) {
 		return
 	}
-	d.queue = append(d.queue, notices...)
+	for _, n := range notices {
+		// A handover closes the earlier request, so it takes the place of one that is yet to be told.
+		isOwed := func(earlier notice) bool { return earlier.key == n.cause && !earlier.quiet && !d.told.has(earlier.key) }
+		n.quiet = n.quiet && !slices.ContainsFunc(d.queue, isOwed)
+		d.queue = append(d.queue, n)
+	}
 	s.trimQueueLocked(d, maxQueued)
 	d.signal()
 	if !d.delivering {
@@ -237,10 +261,10 @@ func (s *Service) enqueue(d *device, notices []notice) {
 	}
 }
 
-// trim drops the oldest notices of runs, and then of questions.
+// trim drops the oldest quiet notices and those of runs, and then those of questions.
 func trim(queue []notice, excess int) []notice {
 	queue = slices.DeleteFunc(queue, func(n notice) bool {
-		if excess == 0 || n.typ == questionType {
+		if excess == 0 || (n.typ == questionType && !n.quiet) {
 			return false
 		}
 		excess--

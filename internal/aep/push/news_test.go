@@ -3,6 +3,7 @@ package push
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -85,6 +86,59 @@ func TestAnAddressedQuestionIsAnnouncedToItsPeople(t *testing.T) {
 		for _, nobody := range []string{`[]`, `["", 7, null]`, `"ann"`, `{"ann":true}`, `null`} {
 			f(nobody, asks)
 		}
+	})
+}
+
+// Covers R4362.
+func TestALaterRoundIsAnnouncedToWhomItIsNews(t *testing.T) {
+	inWorld(t, func(w *world) {
+		ann, bob, plain := w.device("ann"), w.device("bob"), w.device("plain")
+		var last relaytest.Event
+		round := func(digit, reason, names, named string) {
+			q := question(aep.KeptPrefix + strings.Repeat(digit, aep.KeptDigits))
+			q.Data = `{"kind":"permission","respond_via":["control"],"for":` + names + `}`
+			if reason != "" {
+				w.close(last)
+				q.Extra += fmt.Sprintf(`,"cause":%q,%q:%q,%q:%q`, last.ID, aep.AttrReason, reason, aep.AttrNamed, named)
+			}
+			last = w.emit(q)
+		}
+		want := func(told ...*pushtest.Device) {
+			t.Helper()
+			pass(long)
+			for _, d := range []*pushtest.Device{ann, bob, plain} {
+				if slices.Contains(told, d) {
+					w.want(d, asks)
+				} else {
+					w.want(d)
+				}
+			}
+		}
+		round("a", "", `["ann"]`, "")
+		want(ann, plain)
+		round("a", aep.ReasonReplaced, `["ann","bob"]`, `["bob"]`)
+		want(bob)
+		round("a", aep.ReasonReplaced, `["ann"]`, "")
+		want()
+		for _, reason := range []string{aep.ReasonSetAside, aep.ReasonRevoked} {
+			round("a", reason, `["ann"]`, "")
+			want(ann, plain)
+		}
+		w.close(last)
+
+		// A handover overtakes the first notification.
+		round("b", "", `["ann","bob"]`, "")
+		pass(time.Second)
+		round("b", aep.ReasonReplaced, `["ann"]`, "")
+		want(ann, plain)
+
+		// A question that was handed over still counts.
+		round("b", aep.ReasonReplaced, `["ann","cy"]`, `["cy"]`)
+		w.restart()
+		want()
+		w.emit(question("s"))
+		pass(long)
+		w.want(ann, "2 questions wait")
 	})
 }
 

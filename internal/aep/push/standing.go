@@ -38,13 +38,13 @@ func (n notice) ttl(now time.Time) time.Duration {
 	return min(expires.Sub(now), maxTTL)
 }
 
-// untold returns the notices that a device has not had, and those that it has.
+// untold returns the notices that a device has not had, and those that it has or does not need.
 func (s *Service) untold(d *device, notices []notice) (fresh, known []notice) {
 	s.mu.Lock()
 	told := d.told
 	s.mu.Unlock()
 	for _, n := range notices {
-		if told.has(n.key) || told.has(n.first) {
+		if n.quiet || told.has(n.key) || told.has(n.first) {
 			known = append(known, n)
 		} else {
 			fresh = append(fresh, n)
