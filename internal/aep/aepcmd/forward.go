@@ -51,6 +51,9 @@ run's end:
 
    sluice forward --to-file ~/.slack-webhook --open-for 1m --when question --when failure --when finish
 
+--when question, like the default, does not send a kept question again when it is
+merely handed over to other people. It does when an answer has been set aside.
+
 To see who has allowed, denied or stopped what:
 
    sluice forward --to-file ~/.slack-webhook --type attention.answered --type run.cancelled
@@ -147,6 +150,7 @@ func (a *app) forwardOptions(cmd *cli.Command) (forward.Options, error) {
 	if err != nil {
 		return o, err
 	}
+	o.SkipHandovers = slices.Contains(types, forward.QuestionType)
 	if o.Webhook, err = a.webhook(cmd); err != nil {
 		return o, err
 	}

@@ -17,6 +17,7 @@
 //   - FORWARD-1: the state file passes an event only after the webhook accepted
 //     it, or a file of undelivered events or of waiting questions has it. Except in
 //     the json format, a question that only repeats an accepted one is skipped.
+//     So is a mere handover, with Options.SkipHandovers.
 //   - FORWARD-2: no error or log line holds the webhook's URL or token.
 //   - FORWARD-3: the webhook shares no client and no header with the relay, and
 //     its redirects are not followed.

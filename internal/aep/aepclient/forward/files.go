@@ -19,6 +19,7 @@ const (
 	useSuffix         = ".use"
 	hostSuffix        = ".host"
 	announcedSuffix   = ".announced"
+	droppedSuffix     = ".dropped"
 	waitingSuffix     = ".waiting"
 	undeliveredSuffix = ".undelivered"
 )

@@ -2,8 +2,10 @@ package forward
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
@@ -18,6 +20,15 @@ const (
 
 // maxNameBytes bounds a name that only informs, such as an agent's.
 const maxNameBytes = 100
+
+// maxKeptBytes fits a kept question's key. It also bounds its asking session and its approvers.
+const maxKeptBytes = 256
+
+var roundReasons = map[string]string{
+	aep.ReasonReplaced: "it was handed over",
+	aep.ReasonSetAside: "an answer was set aside, because its sender is no longer an approver",
+	aep.ReasonRevoked:  "an answer was set aside, because its sender was revoked",
+}
 
 // cutNotice comes first, because a notification shows only a message's start.
 const cutNotice = "CUT: this message is too long; see all of it with sluice timeline\n"
@@ -64,9 +75,18 @@ func message(e *render.Event, maxBytes int, escape func(string) string) string {
 	default:
 		rows = []render.Row{{Text: cmp.Or(e.Summary(), e.Type)}}
 	}
+	host, approvers := e.Host, ""
+	if e.Kept.Key != "" {
+		host = "" // it is only the relay
+		approvers = approversOf(e)
+	}
 	for _, fact := range [][2]string{
+		{"asked again", roundReasons[e.Kept.Reason]},
+		{"asked in", shortened(e.Kept.Asker, maxKeptBytes)},
+		{"key", shortened(e.Kept.Key, maxKeptBytes)},
+		{"approvers", shortened(approvers, maxKeptBytes)},
 		{"project", shortName(e.Project)},
-		{"host", shortName(e.Host)},
+		{"host", shortName(host)},
 		{"person", shortName(e.Person)},
 		{"session", e.Session},
 		{"time", shortName(e.TimeText)},
@@ -98,6 +118,17 @@ func failure(e *render.Event) string {
 	return text + ": " + cmp.Or(e.Data.RunFailure(), "the agent gave no reason; see its window")
 }
 
-func shortName(text string) string {
-	return termsafe.Replace(termsafe.Truncate(text, maxNameBytes, "..."), ' ')
+// approversOf returns who may answer a kept question, or "" if it names nobody.
+func approversOf(e *render.Event) string {
+	var names []string
+	for _, name := range e.Data.List("for") {
+		names = append(names, fmt.Sprint(name))
+	}
+	return strings.Join(names, ", ")
+}
+
+func shortName(text string) string { return shortened(text, maxNameBytes) }
+
+func shortened(text string, maxBytes int) string {
+	return termsafe.Replace(termsafe.Truncate(text, maxBytes, "..."), ' ')
 }

@@ -173,3 +173,17 @@ func TestMessageSaysWhoActed(t *testing.T) {
 		}
 	}
 }
+
+func TestAKeptQuestionsMessageSaysWhatItIsFor(t *testing.T) {
+	const members = `"type":"attention.requested","sluiceasker":"refunds","sluicekey":"order-7\nkey: x","sluicereason":"revoked",` +
+		`"data":{"prompt":"Pay?","for":["ann","bob"]}`
+	const want = "was revoked\nasked in: refunds\nkey: order-7 key: x\napprovers: ann, bob\nproject: shop\nperson: ann\n"
+	for name, text := range shown(parse(members + `,"session":"` + aep.KeptPrefix + strings.Repeat("a", aep.KeptDigits) + `"`)) {
+		if !strings.Contains(text, want) {
+			t.Errorf("%s: no %q in\n%s", name, want, text)
+		}
+	}
+	if forged := shown(parse(members))["ntfy"]; strings.Contains(forged, "order-7") {
+		t.Errorf("an ordinary question passes for a kept one:\n%s", forged)
+	}
+}

@@ -31,7 +31,11 @@ func (s *sender) postponeLocked(e *render.Event, text []byte) error {
 	if !e.Time.IsZero() && e.Time.Before(asked) {
 		asked = e.Time
 	}
-	if err := s.waiting.add(e, text, asked.Add(s.OpenFor), s.origin.token, s.Webhook.urlDigest()); err != nil {
+	due := asked.Add(s.OpenFor)
+	if e.Kept.Reason == aep.ReasonReplaced && s.dropped.hasCause(e) { // the earlier round has waited
+		due = asked
+	}
+	if err := s.waiting.add(e, text, due, s.origin.token, s.Webhook.urlDigest()); err != nil {
 		return err
 	}
 	if err := s.dropClosedLocked(); err != nil {
@@ -75,7 +79,7 @@ func (s *sender) dropClosedLocked() error {
 		if !closed {
 			continue
 		}
-		s.logClosed(&e)
+		s.noteClosedLocked(&e)
 		if err := s.waiting.remove(index); err != nil {
 			return err
 		}
@@ -83,7 +87,17 @@ func (s *sender) dropClosedLocked() error {
 	return nil
 }
 
-func (s *sender) logClosed(e *render.Event) { s.Log("skipped " + nameOf(e) + ": it is no longer open") }
+// noteClosedLocked remembers a kept question, because a handover may have closed it whose
+// request has yet to be read. That one must then be sent in its place.
+func (s *sender) noteClosedLocked(e *render.Event) {
+	s.Log("skipped " + nameOf(e) + ": it is no longer open")
+	if e.Kept.Key == "" {
+		return
+	}
+	if err := s.dropped.remember(e, maxDropped); err != nil {
+		s.Log(fmt.Sprintf("after a restart, a handover of %s may not be announced: %v", nameOf(e), err))
+	}
+}
 
 // keepSettling runs until the context ends or a question cannot be settled.
 func (s *sender) keepSettling() error {
@@ -140,7 +154,7 @@ func (s *sender) settleFirstLocked() error {
 	}
 	switch {
 	case closed:
-		s.logClosed(&e)
+		s.noteClosedLocked(&e)
 	case isForeign && first.Webhook != "" && first.Webhook != s.Webhook.urlDigest():
 		err = s.setAsideLocked(nameOf(&e), text, "it was read with another token, for another URL")
 	default:

@@ -163,12 +163,13 @@ func (w *waiting) find(e *render.Event, id string) *waitingQuestion {
 	return nil
 }
 
-// add keeps a question once. Its repetition for the terminal does not begin to wait anew.
+// add keeps a question once. Its repetition for the terminal does not begin to wait anew, nor
+// does a kept question's next round.
 func (w *waiting) add(e *render.Event, text []byte, due time.Time, token, webhook string) error {
 	if w.find(e, e.ID) != nil {
 		return nil
 	}
-	if first := w.find(e, e.Cause); first != nil && e.InTerminal() {
+	if first := w.find(e, e.Cause); first != nil && (e.InTerminal() || e.Kept.Reason != "") {
 		due = first.Due
 	}
 	return w.insert(waitingQuestion{

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
@@ -156,4 +157,67 @@ func TestANewURLGetsTheQuestionsBeyondTheList(t *testing.T) {
 	}
 	r.open(oneHost+"new", "cursor", "a b c")
 	r.check(old, "cursor", "a b c")
+}
+
+// A step is a round's ID with its reason, "close" for the dismissal before a round's request,
+// "restart", or minutes that pass. The relay shows a round after "ahead" before it is read. Covers R2280.
+func TestAKeptQuestionIsSentOnceAcrossHandovers(t *testing.T) {
+	session := aep.KeptPrefix + strings.Repeat("a", aep.KeptDigits)
+	f := func(openFor time.Duration, skips bool, steps, want string) {
+		t.Helper()
+		var open atomic.Value
+		relay := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"sessions":[{"session":%q,"questions":[%s]}]}`, session, open.Load())
+		}))
+		defer relay.Close()
+		posts := make(chan string, 10)
+		r := newRig(t, func(_ http.ResponseWriter, req *http.Request) {
+			var e struct{ ID string }
+			_ = json.NewDecoder(req.Body).Decode(&e)
+			posts <- e.ID
+		})
+		r.OpenFor, r.SkipHandovers = openFor, skips
+		r.Follow.Relay, _ = client.New(relay.URL, "")
+		var cause string
+		var sent []string
+		for step := range strings.FieldsSeq(steps) {
+			var err error
+			switch wait, notTime := time.ParseDuration(step); {
+			case notTime == nil:
+				r.elapsed += wait
+				err = r.settleDue()
+			case step == "close":
+				open.Store("")
+			case step == "ahead":
+				open.Store(`{"id":"later"}`)
+			case step == "restart":
+				r.waiting = *loadWaiting(t, r.waiting.path)
+				r.dropped.digests = nil
+				err = r.dropped.load()
+			default:
+				id, reason, _ := strings.Cut(step, ":")
+				open.Store(fmt.Sprintf(`{"id":%q}`, id))
+				extra := fmt.Sprintf(`"sluicekey":"k","cause":%q,"sluicereason":%q`, cause, reason)
+				err = r.Event([]byte(relaytest.Event{Type: QuestionType, ID: id, Session: session, Extra: extra}.JSON()))
+				cause = id
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			for len(posts) > 0 {
+				sent = append(sent, fmt.Sprintf("%s@%.0f", <-posts, r.elapsed.Minutes()))
+			}
+		}
+		if got := strings.Join(sent, " "); got != want {
+			t.Errorf("%s: sent %q, want %q\n%s", steps, got, want, r.log)
+		}
+	}
+	const wait = 10 * time.Minute
+	f(0, true, "a b:replaced c:set-aside d:revoked", "a@0 c@0 d@0")
+	f(0, false, "a b:replaced", "a@0 b@0")
+	f(wait, true, "a 4m b:replaced 4m restart c:replaced 1m 1m 20m", "c@10")
+	f(wait, true, "a 10m b:replaced 20m c:replaced 20m", "a@10")
+	f(wait, true, "a close 10m b:replaced 0m 20m", "b@10")
+	f(wait, true, "a ahead 10m restart b:replaced ahead 0m c:replaced 0m 20m", "c@10")
+	f(wait, true, "a 10m b:set-aside 9m 1m", "a@10 b@20")
 }
