@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -341,15 +342,18 @@ func (s server) revoke() {
 // move takes the relay to a server where its user gets another ID. Bob's home moves
 // too, because the old machine is off afterwards.
 func (s server) move(to server) server {
-	stop, _, _ := strings.Cut(manual.ExampleUnder(s.t, teamPage, "Restore", "sh").Text, "\n")
-	s.run(operator, "sudo rm -r backup; "+stop)
-	s.follow(operator, teamPage, "Back up")
+	const heading = "Move to a new server"
+	steps := slices.DeleteFunc(manual.Examples(manual.Page(s.t, teamPage)), func(e manual.Example) bool { return e.Heading != heading })
+	s.followSteps(operator, steps[0].Text)
+	if out, err := s.try(operator, "sudo systemctl start sluice"); err == nil || !strings.Contains(out, "masked") {
+		s.t.Errorf("the old relay can start: %v\n%s", err, out)
+	}
 	oldID := s.run(operator, "id -u sluice")
 	s.halt("poweroff")
-	sh(s.t, s.root, `cp -a --parents home/operator/backup home/bob "$to"`, "to="+to.root)
+	sh(s.t, s.root, `cp -a --parents home/operator/move home/bob "$to"`, "to="+to.root)
 
 	to.run(operator, "sudo groupadd -g "+oldID+" other; sudo useradd --system -u "+oldID+" -g other other")
-	to.follow(operator, teamPage, "Move to a new server")
+	to.followSteps(operator, steps[1].Text)
 	to.serves("of-alice", "since-the-restore")
 	contains(s.t, to.run(bob, "sluice sessions --json"), "of-bob")
 	to.publish("since-the-move")
