@@ -17,12 +17,17 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
-// Flags of approvals. The first two are the route's parameters.
+// Flags of approvals. All but the formats are the route's parameters, with a hyphen for an underscore.
 const (
-	flagApprovalsSince = "since"
-	flagApprovalsState = "state"
-	flagApprovalsJSON  = "json"
-	flagApprovalsCSV   = "csv"
+	flagApprovalsSince       = "since"
+	flagApprovalsAskedSince  = "asked-since"
+	flagApprovalsAskedBefore = "asked-before"
+	flagApprovalsState       = "state"
+	flagApprovalsBy          = "by"
+	flagApprovalsSession     = "session"
+	flagApprovalsKey         = "key"
+	flagApprovalsJSON        = "json"
+	flagApprovalsCSV         = "csv"
 )
 
 const approvalsHelp = `List the questions that were asked with a key: their text, who answered what
@@ -30,7 +35,11 @@ and when, and when a worker took the answer. The latest change comes last:
 
    sluice approvals --since 1h
    sluice approvals --state answered --json
-   sluice approvals --since 30d --csv
+   sluice approvals --asked-since 2026-10-01 --asked-before 2027-01-01 --csv
+   sluice approvals --by ada --session refunds
+
+A TIME is an age such as 2d, an RFC 3339 time, or a date, which begins at this
+machine's midnight. A question must match all the flags given.
 
 SESSION is the asking session. STATE is one of:
 
@@ -39,13 +48,18 @@ SESSION is the asking session. STATE is one of:
    taken      a worker has the answer
    denied     a person has said no
    expired    the timeout came before an answer, or before its take
-   withdrawn  by the asker, by Stop, or by the deletion of a session
-   void       the approver was revoked, or a backup was restored
+   withdrawn  by a person's Stop, or else by the asker or a session's deletion
+   void       a backup was restored
+
+The list also says who may answer, who has denied or stopped a question, and whose
+earlier answers were set aside. A 1.13 relay tells none of that, and selects only
+by --since and --state; with another selector, the command fails.
 
 The token needs the right "observe". It sees what its fleet, filter and ceiling
 allow. A question that changes during a long listing may appear twice; the
 later line counts. Times are in UTC, except in the table. In CSV, a text that
-looks like a formula gets an apostrophe. Only JSON has each text exactly.
+looks like a formula gets an apostrophe, a line break is \n, and a backslash is
+doubled. Only JSON has each text exactly.
 
 Exit codes: 0 listed (even if there are none), 1 failed, so that the list may be
 incomplete, 78 usage.`
@@ -56,11 +70,13 @@ func (a *app) approvalsCommand() *cli.Command {
 		Usage:       "list kept questions, with who answered what and when",
 		Description: approvalsHelp,
 		Flags: append(cmdline.RelayFlags(),
-			&cli.StringFlag{
-				Name: flagApprovalsSince, Usage: "only questions that changed within this `AGE`, such as 2d, or since an RFC 3339 time",
-				DefaultText: "all",
-			},
+			&cli.StringFlag{Name: flagApprovalsSince, Usage: "only questions that changed since this `TIME`", DefaultText: "all"},
+			&cli.StringFlag{Name: flagApprovalsAskedSince, Usage: "only questions first asked at or after this `TIME`", DefaultText: "all", OnlyOnce: true},
+			&cli.StringFlag{Name: flagApprovalsAskedBefore, Usage: "only questions first asked before this `TIME`", DefaultText: "all", OnlyOnce: true},
 			&cli.StringFlag{Name: flagApprovalsState, Usage: "only questions in this `STATE`", DefaultText: "any"},
+			&cli.StringFlag{Name: flagApprovalsBy, Usage: "only questions that `NAME` has answered or stopped", DefaultText: "anybody", OnlyOnce: true},
+			&cli.StringFlag{Name: flagApprovalsSession, Usage: "only questions that the session `ID` has asked", DefaultText: "any", OnlyOnce: true},
+			&cli.StringFlag{Name: flagApprovalsKey, Usage: "only questions with this `KEY`", DefaultText: "any", OnlyOnce: true},
 			&cli.BoolFlag{Name: flagApprovalsJSON, Usage: "print each question as one line of JSON"},
 			&cli.BoolFlag{Name: flagApprovalsCSV, Usage: "print CSV"},
 		),
@@ -125,11 +141,29 @@ func approvalsQuery(cmd *cli.Command) (url.Values, error) {
 		return nil, fmt.Errorf("--%s cannot be combined with --%s", flagApprovalsJSON, flagApprovalsCSV)
 	}
 	query := url.Values{}
-	if since := cmd.String(flagApprovalsSince); cmd.IsSet(flagApprovalsSince) {
-		if _, ok := units.ParseTime(since, time.Now(), units.Ages{}); !ok {
-			return nil, fmt.Errorf("--%s %q is neither an age such as 2d nor an RFC 3339 time", flagApprovalsSince, since)
+	times := map[string]time.Time{}
+	for _, flag := range []string{flagApprovalsSince, flagApprovalsAskedSince, flagApprovalsAskedBefore} {
+		if !cmd.IsSet(flag) {
+			continue
 		}
-		query.Set(flagApprovalsSince, since)
+		text := cmd.String(flag)
+		if day, err := time.ParseInLocation(time.DateOnly, text, time.Local); err == nil {
+			text = day.UTC().Format(time.RFC3339)
+		}
+		at, ok := units.ParseTime(text, time.Now(), units.Ages{})
+		if !ok {
+			return nil, fmt.Errorf("--%s %q is neither an age such as 2d, nor a date such as 2026-10-01, nor an RFC 3339 time", flag, text)
+		}
+		times[flag] = at
+		query.Set(strings.ReplaceAll(flag, "-", "_"), text)
+	}
+	if end, ok := times[flagApprovalsAskedBefore]; ok && !times[flagApprovalsAskedSince].Before(end) {
+		return nil, fmt.Errorf("--%s must be earlier than --%s", flagApprovalsAskedSince, flagApprovalsAskedBefore)
+	}
+	for _, flag := range []string{flagApprovalsBy, flagApprovalsSession, flagApprovalsKey} {
+		if cmd.IsSet(flag) {
+			query.Set(flag, cmd.String(flag))
+		}
 	}
 	if state := cmd.String(flagApprovalsState); cmd.IsSet(flagApprovalsState) {
 		if !slices.Contains(aep.ApprovalStates, state) {

@@ -4,6 +4,9 @@ import (
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +20,7 @@ import (
 const approvalsAccess = `grant = [
   { name = "worker", token = "worker", may = ["publish"] },
   { name = "ada", token = "ada", may = ["observe", "control"] },
+  { name = "bob", token = "bob", may = ["observe", "control"] },
   { name = "red", token = "red", fleet = "red", may = ["publish", "observe"] },
   { name = "wall", token = "wall", may = ["observe"], capture = "metadata" },
   { name = "blind", token = "blind", may = ["observe"], capture = "none" },
@@ -127,6 +131,13 @@ func TestApprovalsShowWhatTheReaderMaySee(t *testing.T) {
 	f("ada", "--state open --since 2999-01-01T00:00:00Z")
 	f("ada", "--state open", open)
 	f("ada", "--state answered", untaken)
+	f("ada", "--by ada", untaken, taken, denied)
+	f("ada", "--by bob")
+	f("ada", "--session job --key paid", taken)
+	f("ada", "--session other")
+	f("ada", "--asked-since 2020-10-01 --asked-before 2999-01-01 --state open", open)
+	f("ada", "--asked-since 2999-01-01")
+	f("ada", "--asked-before 1h")
 	f("shop", "", denied)
 	f("shop", "--state answered")
 	f("wall", "--state denied", "default job shop denied refunds requests permission deny ada")
@@ -177,7 +188,7 @@ func TestApprovalsAreNotCutAtAPage(t *testing.T) {
 // Covers R5052.
 func TestApprovalsKeepTextAsText(t *testing.T) {
 	r := startKeptRelay(t)
-	const prompt = "=cmd()\x1b[2J\ntaken \u202e;@x"
+	const prompt = "=cmd()\x1b[2J\ntaken \u202e C:\\new;@x"
 	r.answer(r.ask("worker", "+1", prompt, time.Hour), "--option", "deny", "--text", "-2+3")
 	if got := r.list("ada")[0].Prompt; got != prompt {
 		t.Errorf("JSON has %q", got)
@@ -190,7 +201,7 @@ func TestApprovalsKeepTextAsText(t *testing.T) {
 	rows, err := csv.NewReader(strings.NewReader(r.run("ada", "approvals", "--csv"))).ReadAll()
 	fixture.NoError(t, err)
 	row := rows[1]
-	if row[2] != "'+1" || !strings.HasPrefix(row[5], "'=cmd()") || !strings.HasSuffix(row[5], ";'@x") || row[7] != "'-2+3" || row[9] != "ada" {
+	if row[2] != "'+1" || !strings.HasPrefix(row[5], "'=cmd()") || !strings.HasSuffix(row[5], `\ntaken \u202e C:\\new;'@x`) || row[7] != "'-2+3" || row[9] != "ada" {
 		t.Errorf("the CSV has %q", row)
 	}
 }
@@ -240,9 +251,87 @@ func TestApprovalsRefusals(t *testing.T) {
 	f(r.Addr, "worker", "", cmdline.ExitFailed, "observe")
 	f(r.Addr, "ada", "--state allowed", cmdline.ExitUsage, "is not one of")
 	f(r.Addr, "ada", "--since soon", cmdline.ExitUsage, "neither an age")
+	f(r.Addr, "ada", "--asked-since 2027-01-01 --asked-before 2026-10-01", cmdline.ExitUsage, "must be earlier")
+	f(r.Addr, "ada", "--key=", cmdline.ExitUsage, "empty")
 	f(r.Addr, "ada", "--json --csv", cmdline.ExitUsage, "cannot be combined")
 	f(fixture.Start(t, map[string]string{"AEP_TOKEN": "plain"}).Addr, "plain", "", cmdline.ExitFailed, "SLUICE_HISTORY")
-	for _, query := range []string{"state=allowed", "state=", "since=soon", "page=x", "limit=0", "session=job", "state=open&state=taken"} {
+	for _, query := range []string{"state=allowed", "state=", "since=soon", "page=x", "limit=0", "session=", "state=open&state=taken"} {
 		fixture.WantStatusText(t, query, r.Get(t, "/questions?"+query), 400, "")
+	}
+}
+
+// Covers R5052.
+func TestApprovalsSayWhoEndedAQuestionAndEachRound(t *testing.T) {
+	r := startKeptRelay(t)
+	askFrom := func(from string) string {
+		body := `{"session":"job","key":"handed","agent":"refunds","taker":"t","from":` + from + `,
+			"data":{"kind":"permission","prompt":"Pay?","options":[{"id":"allow"},{"id":"deny"}]}}`
+		response := r.Do(t, "POST", r.Bearing("POST", "/questions", "Bearer worker", body, "Content-Type: application/json"))
+		fixture.WantStatusText(t, from, response, 200, `"open"`)
+		return fixture.Submatch(t, `"session":"(.*?)"`, string(response.Body))
+	}
+	askFrom(`["cy"]`)
+	askFrom(`["ada"]`)
+	r.answer("job", "--option", "allow")
+	session := askFrom(`["bob","cy"]`)
+	r.run("bob", "control", "respond", "--yes", "--session", "job", "--option", "allow")
+	r.run("ada", "control", "cancel", "--scope", "session", "--session", session)
+	r.ask("worker", "dropped", "Pay?", time.Hour)
+	fixture.WantStatusText(t, "withdrawal", r.Do(t, "DELETE", r.Bearing("DELETE", "/questions?session=job&key=dropped", "Bearer worker", "")), 200, "")
+
+	f := func(flags string, parts ...string) {
+		t.Helper()
+		text := r.run("ada", strings.Fields("approvals "+flags)...)
+		for _, part := range parts {
+			if !strings.Contains(text, part) {
+				t.Errorf("%s: no %q in:\n%s", flags, part, text)
+			}
+		}
+	}
+	f("--key handed", "  from: bob, cy\n", ", replaced\n", ", set-aside; ada had answered at 2", ", stopped by ada\n")
+	f("--key dropped", ", withdrawn by its asker")
+	f("--key handed --csv", `,"[""bob"",""cy""]",true,ada,2`, `Z,3,"[{""why"":""replaced""`, `""by"":""ada""`)
+	f("--key dropped --csv", "Z,,false,,2", "Z,1,\n")
+	f("--key handed --json", `"from":["bob","cy"],"stopped":true,"ended_by":"ada"`)
+}
+
+// 1.13 ignores the selectors, and does not say who has withdrawn a question. Covers R5052.
+func TestApprovalsOfAnOlderRelayAreNeverWrong(t *testing.T) {
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"questions":[{"key":"refund","state":"withdrawn"}],"more":false}`)
+	}))
+	defer old.Close()
+	for _, flag := range []string{"--by=ada", "--key=k", "--session=s", "--asked-since=1h", "--asked-before=1h"} {
+		o := sluice.Run(t, nil, nil, "approvals", "--url", old.URL, "--csv", flag)
+		if o.Code != cmdline.ExitFailed || o.Stdout != "" || !strings.Contains(o.Stderr, "upgrade it") {
+			t.Errorf("%s: %+v", flag, o)
+		}
+	}
+	for _, flag := range []string{"--csv", "--since=1h"} {
+		o := sluice.Run(t, nil, nil, "approvals", "--url", old.URL, flag)
+		if !strings.Contains(o.Stdout, "refund") || strings.Contains(o.Stdout, "asker") || strings.Contains(o.Stdout, "false") {
+			t.Errorf("%s: %+v", flag, o)
+		}
+	}
+}
+
+func TestARestoreSaysHowManyQuestionsItVoids(t *testing.T) {
+	data := t.TempDir()
+	r := startKeptRelay(t, "SLUICE_DATA="+data)
+	restore := func() (dir, stdout string) {
+		backup, dir := filepath.Join(t.TempDir(), "backup.db"), t.TempDir()
+		sluice.Run(t, nil, nil, "history", "backup", "--data", data, backup)
+		return dir, sluice.Run(t, nil, nil, "history", "restore", "--data", dir, backup).Stdout
+	}
+	if _, stdout := restore(); !strings.Contains(stdout, "Restored") || strings.Contains(stdout, "void") {
+		t.Errorf("without questions: %s", stdout)
+	}
+	r.ask("worker", "open", "One?", time.Hour)
+	r.answer(r.ask("worker", "allowed", "Two?", time.Hour), "--option", "allow")
+	r.answer(r.ask("worker", "denied", "Three?", time.Hour), "--option", "deny")
+	dir, stdout := restore()
+	command := fixture.Submatch(t, `voided: 2\..* sluice (approvals .*)`, stdout)
+	if list := startKeptRelay(t, "SLUICE_DATA="+dir).run("ada", strings.Fields(command)...); strings.Count(list, "\nvoid ") != 2 {
+		t.Errorf("%s lists:\n%s", command, list)
 	}
 }

@@ -87,7 +87,9 @@ Events stored since the backup are lost, and sessions deleted since then return.
 So do fleets that were erased since; the command names them if it can still read
 the file that it replaces.
 The history gets a new boot ID, and consumers that resume are told of the gap.
-Kept questions that were open, or answered but not taken, become void.
+Kept questions that were open, or answered but not taken, become void, and the
+command says how many. To keep them on a new server, copy the stopped relay's
+data directory instead.
 For a cluster, use "nats backup restore stream", and then "sluice history void".`
 
 func (a *app) historyCommand() *cli.Command {
@@ -303,6 +305,12 @@ func (a *app) restore(ctx context.Context, cmd *cli.Command, path, backup string
 	}
 	_, err = fmt.Fprintf(a.Stdout, "Restored %s from %s. Its new boot ID is %s.\n", client.Clean(path), client.Clean(backup), boot)
 	a.reportLostErasures(path, erased, unreadable)
+	switch live, uncounted := countLive(path); {
+	case uncounted != nil:
+		cmdline.Warn(cmd, "cannot count the kept questions that are now void: "+client.Clean(uncounted.Error()))
+	case live > 0:
+		return cmp.Or(err, a.reportVoided(live))
+	}
 	return err
 }
 

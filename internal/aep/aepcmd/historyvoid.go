@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/keeper"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
@@ -44,8 +45,22 @@ func (a *app) runHistoryVoid(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return fmt.Errorf("some kept questions may still be live (voided: %d): %w", voided, err)
 	}
-	_, err = fmt.Fprintf(a.Stdout, "Kept questions voided: %d.\n", voided)
+	return a.reportVoided(voided)
+}
+
+func (a *app) reportVoided(count int) error {
+	_, err := fmt.Fprintf(a.Stdout, "Kept questions voided: %d. Once the relay runs, list them with: sluice approvals --state void\n", count)
 	return err
+}
+
+// countLive returns how many kept questions a restored file's new boot ID voids.
+func countLive(path string) (count int, err error) {
+	err = historystore.VisitLiveRecords(path, func(s history.Stored) {
+		if _, isLive, _ := keeper.Voided(s, time.Now()); isLive { // no relay hands out an unreadable one
+			count++
+		}
+	})
+	return count, err
 }
 
 // voidLive goes on after a record that it cannot read, which no node hands out either. A record

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"database/sql"
 	"errors"
 	"fmt"
 	"io"
@@ -192,6 +193,25 @@ func ErasuresOf(path string) (map[string]time.Time, error) {
 		times[fleet] = time.UnixMilli(e.Millis).UTC()
 	}
 	return times, err
+}
+
+// VisitLiveRecords visits the records of kept questions that are marked as live in the log at path.
+// They have only their fleet, ID and data.
+func VisitLiveRecords(path string, visit func(history.Stored)) error {
+	f, err := OpenFile(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	const query = "SELECT fleet, id, data FROM questions JOIN question_holders ON holder = number WHERE live AND NOT erased"
+	return unlessMissingTable(f.c.Rows(query, nil, func(rows *sql.Rows) error {
+		var s history.Stored
+		if err := rows.Scan(&s.Fleet, &s.ID, &s.Data); err != nil {
+			return err
+		}
+		visit(s)
+		return nil
+	}))
 }
 
 // checkReceived reads all of a file, because no copy of its rows has shown that it is sound.
