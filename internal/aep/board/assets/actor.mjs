@@ -10,10 +10,12 @@ const maxClaim = 64;
 // In run.cancelled and tool.denied, data.by is a kind of actor.
 const kinds = new Map([["user", "by the user"], ["control", "by a command"], ["policy", "by a policy"], ["hook", "by a hook"], ["system", "by the system"], ["timeout", "by a timeout"]]);
 
+/** Returns "by NAME" for a name that the relay has verified, and "" for none. */
+export const byName = (name = "") => (name === plainToken ? "by a plain token" : name && `by ${name}`);
+
 /** Returns "by NAME" if the relay has named the sender. A command's own attributes are its sender's word. @param {AgentEvent | undefined} event */
 export function verified(event) {
-	const name = event && !isCommand(event) ? text(event.sluiceby) : "";
-	return name === plainToken ? "by a plain token" : name && `by ${name}`;
+	return byName(event && !isCommand(event) ? text(event.sluiceby) : "");
 }
 
 /** The doubt comes before the name, so that no name can hide it. @param {string} name */

@@ -29,6 +29,16 @@ export function addressOf({ session, fleet }, question) {
 	return `#${new URLSearchParams({ session, ...(question && { question }), ...(fleet && { fleet }) })}`;
 }
 
+/** Returns whose kept questions the address names, if it names that view. The session "" stands for all. @returns {Place | undefined} */
+export function addressedRecords() {
+	const p = parameters();
+	const session = p.get("kept");
+	return session === null || p.get("session") ? undefined : { session, fleet: p.get("fleet") || undefined };
+}
+
+/** @param {Place} place */
+export const addressOfRecords = ({ session, fleet }) => `#${new URLSearchParams({ kept: session, ...(fleet && { fleet }) })}`;
+
 /** Removes the token from the address and from the tab's history, and returns it. */
 export function takeToken() {
 	// A plus in a token is a plus, as in base64 (R1543). In the other values it stands for a space.

@@ -5,8 +5,9 @@ import { parseMessage } from "./integers.mjs";
 import { errorOf, Temporary } from "./retry.mjs";
 import { token } from "./token.mjs";
 import { transfer } from "./transfer.mjs";
-import { record, text } from "./wire.mjs";
+import { list, record, text } from "./wire.mjs";
 
+/** @import {Approval} from "./records.mjs" */
 /** @import {AgentEvent, Place, Row, Totals} from "./wire.mjs" */
 
 /** @typedef {{bytes: number}} Pace How large the next page of a list may be. Each answer sets it (R4241). */
@@ -16,6 +17,8 @@ const silence = 10_000;
 const firstPageBytes = 48_000; // 0.8 s at 0.5 Mbit/s
 const pageTime = 2000; // about as long as a page may keep the link busy
 const fastBytes = 250_000; // in pageTime, at 1 Mbit/s
+const maxReason = 300;
+const selectors = ["asked_since", "asked_before", "by", "session", "key"]; // R5050
 const tokenFaults = ["unauthorized", "token-expired", "token-revoked"]; // R640
 const signInStatuses = [401, 403, 407, 511];
 
@@ -73,6 +76,8 @@ async function get(path, isExpected, pace, onBegin) {
 	isIntercepted = response.ok ? !isExpected(answer) : response.type === "opaqueredirect" || (wantsSignIn && !refused);
 	if (isIntercepted) throw new Error("a proxy answered in the relay’s place");
 	if (refused) throw new Refused(refused);
+	// The cause is the relay's own words, such as that it has no history.
+	if (response.status === 400) throw Object.assign(errorOf(response), { cause: body.trim().slice(0, maxReason) || undefined });
 	if (!response.ok) throw errorOf(response);
 	if (pace) pace.bytes = Math.max(firstPageBytes, Math.round((body.length * pageTime) / elapsed));
 	return answer;
@@ -140,6 +145,14 @@ export async function sessionEvents({ session, fleet }, query, pace, onBegin) {
 export async function sessionPage(page, pace, filter) {
 	const path = `sessions?${new URLSearchParams({ since: "3650d", limit: "500", ...(page && { page }), ...(filter && { filter: JSON.stringify(filter) }) })}`;
 	return /** @type {{sessions: (Row & {last_event?: AgentEvent | null})[], next?: string, incomplete?: boolean}} */ (await get(path, ({ sessions }) => Array.isArray(sessions), pace));
+}
+
+/** Reads a page of the records of kept questions, and refuses one for which a selector was ignored (R5050). @param {Record<string, string>} query */
+export async function questionPage(query) {
+	const page = await get(`questions?${new URLSearchParams(query)}`, ({ questions }) => Array.isArray(questions));
+	const isIgnored = (/** @type {string} */ name) => name in query && !list(page.selected).includes(name);
+	if (selectors.some(isIgnored)) throw new Temporary("a node of the relay must be upgraded"); // another may answer the next time
+	return /** @type {{questions: Approval[], next?: string, unreadable?: number}} */ (page);
 }
 
 /**

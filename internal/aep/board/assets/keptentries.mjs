@@ -55,7 +55,7 @@ export function keptEntries(place) {
 export function keptNote() {
 	if (!reading) return "";
 	if ([...reading.known.values()].some(({ hasFailed }) => hasFailed)) return "A kept question could not be read.";
-	return reading.hasMore ? "For earlier kept questions, run sluice approvals." : "";
+	return reading.hasMore ? "Only the latest kept questions are shown here." : "";
 }
 
 /** Puts each kept question among a session's own entries, by its time. @param {Entry[]} own @param {Entry[]} kept oldest first */

@@ -13,11 +13,12 @@ import { renewNotify } from "./notify.mjs";
 import { drawHiddenPage, drawPage, markLost, navigate, outdatedText } from "./page.mjs";
 import { onPaint, paintNow, repaint } from "./paint.mjs";
 import { endingTypes, noteEnding } from "./questions.mjs";
+import { forgetRecords, noteRecordChange } from "./recordlist.mjs";
 import { beginSnapshot, endSnapshot, putRow, relay, removeRow, rows } from "./rows.mjs";
 import { askForToken, endAccess, noteAccepted, onSignIn, showAccount } from "./signin.mjs";
 import { endedBecause, placeToken, setToken, token } from "./token.mjs";
 import { noteUsage, renewTotals } from "./totals.mjs";
-import { placeKey, record } from "./wire.mjs";
+import { isKept, placeKey, record } from "./wire.mjs";
 
 /** @import {AgentEvent, Closing, Refusal, Row, Snapshot} from "./wire.mjs" */
 
@@ -53,6 +54,7 @@ function received(message) {
 			closeOutdated();
 			renewTotals();
 			forgetPause();
+			forgetRecords();
 			lookUpAllOutcomes();
 			return repaint();
 		case "row": {
@@ -61,10 +63,12 @@ function received(message) {
 			const isUrgent = row.open_questions !== before?.open_questions || row.conflicts?.length !== before?.conflicts?.length;
 			if (JSON.stringify(row.usage) !== JSON.stringify(before?.usage)) noteUsage();
 			if (!row.paused && before?.paused) forgetPause(row);
+			if (isKept(row.session)) noteRecordChange();
 			putRow(row);
 			return repaint(isUrgent ? questionDelay : rowDelay);
 		}
 		case "row.removed":
+			noteRecordChange(); // a deletion blanks records
 			removeRow(/** @type {Row & {type: string}} */ (message));
 			return repaint(rowDelay);
 		case "subscribed":

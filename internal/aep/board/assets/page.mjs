@@ -1,6 +1,6 @@
 // Chooses what the page shows, and draws all of it.
 
-import { addressed } from "./address.mjs";
+import { addressed, addressedRecords } from "./address.mjs";
 import { isIntercepted } from "./api.mjs";
 import { showUsage } from "./chart.mjs";
 import { ownAddress } from "./credential.mjs";
@@ -16,6 +16,7 @@ import { lookUpLastWords } from "./lastwords.mjs";
 import { showNotify } from "./notify.mjs";
 import { paintNow } from "./paint.mjs";
 import { awaitedHere, questions, syncQuestions } from "./questions.mjs";
+import { forgetRecords, showRecords } from "./recordlist.mjs";
 import { askingRows, codingTools, isForOthers, relay, rows } from "./rows.mjs";
 import { guardingRuns } from "./runguard.mjs";
 import { hasRuns, showRuns } from "./runs.mjs";
@@ -26,7 +27,7 @@ import { showUnapplied } from "./unconfirmed.mjs";
 import { count, number } from "./words.mjs";
 
 /** @type {Record<string, string[]>} the sections of each view */
-const views = { loading: [], "sign-in": [], empty: ["empty"], fleet: ["inbox", "fleet"], session: ["session", "timeline", "inbox", "compose"] };
+const views = { loading: [], "sign-in": [], empty: ["empty"], fleet: ["inbox", "fleet"], session: ["session", "timeline", "inbox", "compose"], records: ["records"] };
 const sections = new Set(Object.values(views).flat());
 
 const interceptedText = "A proxy answers in the relay’s place. Your sign-in there has probably expired.";
@@ -54,6 +55,7 @@ function currentView() {
 	if (!find("#sign-in").hidden) return "sign-in";
 	if (!relay.loaded) return "loading";
 	if (past) return "session";
+	if (addressedRecords()) return "records";
 	return rows.size + questions.size > 0 || isEarlierOpen ? "fleet" : "empty";
 }
 
@@ -91,8 +93,11 @@ export function drawPage() {
 		showStatus(view);
 		for (const id of sections) find(`#${id}`).hidden = !views[view].includes(id);
 		find("#open-relay").hidden = !relay.open || view === "sign-in";
-		find("#empty-token").hidden = relay.open;
+		for (const selector of ["#empty-token", "#empty .to-records", "#inbox .to-records"]) find(selector).hidden = relay.open;
 		if (past && view === "session") showSession(past);
+		const asker = view === "records" && addressedRecords();
+		if (asker) showRecords(asker);
+		else forgetRecords();
 		const linked = showInbox(place);
 		setText(find("#inbox-gone"), past && place?.question && !linked ? linkedQuestionNote(past, place.question) : "");
 		if (view === "fleet") showRuns();
@@ -161,19 +166,22 @@ function showNoQuestions() {
 	setText(find("#inbox-clear"), relay.live ? clear : "Questions may be missing.");
 }
 
+const isFleetShown = () => !past && find("#records").hidden;
+
 /** Shows what the address names. The focus goes to a heading, never to an answer. */
 export function navigate() {
 	const place = addressed();
-	if (!past) fleetScroll = scrollY;
-	destination = place ? 0 : fleetScroll;
+	const heading = (place && "#session-title") ?? (addressedRecords() && "#records-title");
+	if (isFleetShown()) fleetScroll = scrollY;
+	destination = heading ? 0 : fleetScroll;
 	isLinkShown = false;
 	paintNow();
-	if (relay.loaded) find(place ? "#session-title" : "#inbox-title").focus({ preventScroll: true });
+	if (relay.loaded) find(heading ?? "#inbox-title").focus({ preventScroll: true });
 }
 
 for (const id of ["inbox", "fleet"]) {
 	find(`#to-${id}`).onclick = () => {
-		if (past) {
+		if (!isFleetShown()) {
 			fleetScroll = 0;
 			location.hash = "";
 			return;

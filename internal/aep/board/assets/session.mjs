@@ -1,5 +1,6 @@
 // One session: its facts, its conversation and its controls.
 
+import { addressOfRecords } from "./address.mjs";
 import { linkTo, showChanges, showEntries } from "./conversation.mjs";
 import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { earlierRow } from "./earlier.mjs";
@@ -96,6 +97,8 @@ function showConversation(past) {
 	setText(find("#debug span"), `Show ${past.hasDroppedDebug ? "the latest " : ""}${count(past.debugEvents, "debug event")}`);
 	const failure = unreadAfter(past) ? undefined : past.failure;
 	setText(find("#timeline-note"), failure ? failureText(failure) : `${noteOf(past)} ${keptNote()}`.trim());
+	find("#session-records").hidden = kept.length === 0 && !keptNote();
+	find("#session-records").setAttribute("href", addressOfRecords(past.place));
 
 	const earlier = find("#earlier");
 	const isOffered = failure !== undefined || (past.next !== undefined && !past.full);

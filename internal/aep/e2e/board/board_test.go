@@ -227,6 +227,10 @@ func TestBoard(t *testing.T) {
 	run("aRevokedAllowIsVoid", testrelay.Access(t, grants), "SLUICE_HISTORY=64MiB") // R5083
 	run("aLowCeilingOnlyDeniesKeptQuestions", access, "SLUICE_HISTORY=64MiB")       // R5022, R5083
 
+	run("anApproverSeesAllHerAnswers", access, "SLUICE_HISTORY=64MiB")   // R5081
+	run("keptQuestionsAreListed", access, plain, "SLUICE_HISTORY=64MiB") // R5051
+	run("anOlderNodeGivesNoList", access, "SLUICE_HISTORY=64MiB")        // R5050
+
 	run("anAmountIsCorrected", access, "SLUICE_HISTORY=64MiB") // R1753, R5090, R5092
 	run("anEditedTextKeepsItsLines", access)                   // R5092
 	run("aClosedCardShowsWhatWasAllowed", access, "SLUICE_HISTORY=64MiB")

@@ -17,6 +17,7 @@ import * as mine from "./mine.mjs";
 import * as notify from "./notify.mjs";
 import * as paging from "./paging.mjs";
 import * as pieces from "./pieces.mjs";
+import * as records from "./records.mjs";
 import * as reported from "./reported.mjs";
 import * as runs from "./runs.mjs";
 import { problems, scenario, tell } from "./setup.mjs";
@@ -30,7 +31,7 @@ import * as work from "./work.mjs";
 import * as writing from "./writing.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...calls, ...cards, ...chat, ...conversation, ...crowd, ...demo, ...fleet, ...forms, ...holes, ...inbox, ...kept, ...lastwords, ...mine, ...notify, ...paging, ...pieces, ...reported, ...runs, ...signout, ...slow, ...trust, ...upgrade, ...usage, ...work, ...writing };
+const scenarios = { ...access, ...calls, ...cards, ...chat, ...conversation, ...crowd, ...demo, ...fleet, ...forms, ...holes, ...inbox, ...kept, ...lastwords, ...mine, ...notify, ...paging, ...pieces, ...records, ...reported, ...runs, ...signout, ...slow, ...trust, ...upgrade, ...usage, ...work, ...writing };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {
