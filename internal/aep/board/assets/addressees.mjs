@@ -2,7 +2,7 @@
 // that would be rejected: the agent checks each sender itself.
 
 import { relay } from "./rows.mjs";
-import { list, text } from "./wire.mjs";
+import { isKept, list, text } from "./wire.mjs";
 import { count } from "./words.mjs";
 
 /** @import {AgentEvent} from "./wire.mjs" */
@@ -36,4 +36,9 @@ export function addresseesText(event) {
 	}
 	if (names.size > maxNamed) shown.push(count(names.size - maxNamed, "other"));
 	return new Intl.ListFormat("en-GB", { type: "disjunction" }).format(shown);
+}
+
+/** Reports whether a request merely hands a kept question over, and does not newly name this token's holder (R5021). @param {AgentEvent} event */
+export function isMereHandover({ session, sluicereason, sluicenamed }) {
+	return isKept(session) && sluicereason === "replaced" && !list(JSON.parse(text(sluicenamed) || "[]")).includes(relay.name);
 }

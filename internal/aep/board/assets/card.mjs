@@ -11,7 +11,8 @@ import { byIndex, find, renderList, setText } from "./dom.mjs";
 import { draftOf, setDraft, unstored } from "./drafts.mjs";
 import { entered, fillIn, readFields, readValues, showAllowed, showFields, withLabels } from "./form.mjs";
 import { visible } from "./format.mjs";
-import { shownUnder } from "./kept.mjs";
+import { endsRound, shownUnder } from "./kept.mjs";
+import { lacksText, showKept } from "./keptcard.mjs";
 import { showLastWords } from "./lastwords.mjs";
 import { nameOf } from "./names.mjs";
 import { outcomeOf, respond } from "./outcome.mjs";
@@ -22,7 +23,7 @@ import { reveal } from "./reveal.mjs";
 import { now, relay } from "./rows.mjs";
 import { bringIntoView, isOnScreen, steadily, unsettle } from "./steady.mjs";
 import { followAnswer } from "./unconfirmed.mjs";
-import { keyOf, list, placeKey, record, text } from "./wire.mjs";
+import { isKept, keyOf, list, placeKey, record, text } from "./wire.mjs";
 import { age, fleetName, joined, span } from "./words.mjs";
 
 /** @import {Answer} from "./consent.mjs" */
@@ -52,6 +53,7 @@ export function showCard(card, question, mayFold) {
 	const hasNewConflict = !question.closedAt && !from?.conflict && inConflict(question);
 	if (from?.event !== event || hasNewConflict) build(card, question);
 	showLastWords(card, question);
+	showKept(card, question);
 	card.ariaLabel = visible(`Question from ${title}`);
 	showNames(card, question, !mayFold);
 	const waited = age(event.time);
@@ -88,7 +90,8 @@ export function showCard(card, question, mayFold) {
 	// Not their whole group, because a preview in it can still be read and scrolled.
 	for (const input of card.querySelectorAll(".fields input, .inputs .reply")) input.toggleAttribute("disabled", isLocked || input.hasAttribute("hidden"));
 	if (hasNews && !outcome && question.attempts.at(-1)?.state === "refused" && isOnScreen(card)) bringIntoView(find(".problem", card));
-	if (question.closedAt && Object.keys(endingOf(question)).length > 0) setDraft(built.get(card)?.draft ?? "", "");
+	const ending = endingOf(question);
+	if (question.closedAt && Object.keys(ending).length > 0 && !endsRound(ending["attention.resolved"])) setDraft(built.get(card)?.draft ?? "", "");
 }
 
 /**
@@ -102,7 +105,7 @@ function showNames(card, { row, event, heading: { title, task, who } }, isOnItsP
 	setText(link, isRepeat ? asker || "Question" : title);
 	setText(find(".task", card), isRepeat ? "" : task);
 	setText(find(".who", card), isRepeat ? "" : asker);
-	const address = addressOf(shownUnder(row), event.id);
+	const address = addressOf(shownUnder(row), isKept(row.session) ? row.session : event.id); // each round has another ID
 	if (isOnItsPage) link.removeAttribute("href");
 	else if (link.getAttribute("href") !== address) link.setAttribute("href", address);
 }
@@ -135,8 +138,9 @@ function build(card, question) {
 	const { event } = question;
 	const prompt = readPrompt(event);
 	const conflict = inConflict(question);
-	// Another text under the same ID must not get this one's answer.
-	const name = keyOf(placeKey(question.row), event.id, conflict ? "conflict" : digest(event.data ?? {}));
+	// Another text under the same ID must not get this one's answer. A kept question's next round has the same text, and keeps a corrected amount.
+	const [id, wording] = isKept(event.session) ? ["", { ...event.data, for: null }] : [event.id, event.data ?? {}];
+	const name = keyOf(placeKey(question.row), id, conflict ? "conflict" : digest(wording));
 	const draft = readFields(event).length ? unstored(name) : name; // a form may ask for a password
 	built.set(card, { event, conflict, draft });
 	if (conflict) card.dataset.step = "answer"; // takes back a second step
@@ -145,8 +149,9 @@ function build(card, question) {
 	showLimits(card, question, prompt.isPlan);
 	find(".disputed", card).hidden = !conflict;
 
-	const fields = conflict ? [] : readFields(event);
-	const offered = conflict ? [denialOf(event)] : readChoices(event.data?.options);
+	const onlyDenies = conflict || lacksText(question);
+	const fields = onlyDenies ? [] : readFields(event);
+	const offered = onlyDenies ? [denialOf(event)] : readChoices(event.data?.options);
 	const options = offered.filter((option) => fields.length === 0 || declines(option));
 	const allow = fields.length ? offered.find(({ id }) => id === "allow") : undefined;
 	const send = allow ?? plainSend;
@@ -198,7 +203,7 @@ function showPrompt(card, event, prompt) {
 	showWithheld(find(".withheld", card), event, prompt.isWithheld);
 	reveal(find(".says span", card), prompt.says);
 	find(".says", card).hidden = !prompt.says;
-	find(".incomplete", card).replaceChildren(element("strong", "", ["Incomplete."]), ` ${whatIsMissing(prompt)} Check it in the agent’s window.`);
+	find(".incomplete", card).replaceChildren(element("strong", "", ["Incomplete."]), ` ${whatIsMissing(prompt)}`, element("span", "elsewhere", [" Check it in the agent’s window."]));
 	find(".incomplete", card).hidden = !prompt.incomplete;
 }
 
@@ -211,7 +216,7 @@ function showWithheld(note, event, lacksDiff) {
 	// The name becomes part of a command that somebody may copy.
 	const tool = /^[a-z][a-z-]{0,31}$/.test(text(event.agent)) ? event.agent : "TOOL";
 	const remedy = element("code", "", [`sluice adapter install ${tool} `, element("span", "", ["--capture redacted"])]);
-	note.replaceChildren(element("strong", "", [lack]), ` To see ${things} here, run this on the agent’s machine: `, remedy);
+	note.replaceChildren(element("strong", "", [lack]), element("span", "elsewhere", [` To see ${things} here, run this on the agent’s machine: `, remedy]));
 	note.hidden = !lacksDiff && !lacksPreview;
 }
 

@@ -3,7 +3,7 @@
 import { send } from "./link.mjs";
 import { repaint } from "./paint.mjs";
 import { now } from "./rows.mjs";
-import { isCommand, remember, text } from "./wire.mjs";
+import { isCommand, isKept, remember, text } from "./wire.mjs";
 
 /** @import {AgentEvent, Refusal} from "./wire.mjs" */
 
@@ -34,7 +34,8 @@ const explanations = new Map([
 ]);
 const notAsked = "the question is for other people; you can still stop the session";
 const textWithheld = "the question’s text is above the capture ceiling of the token that answered. That token needs a higher ceiling, or the asker must publish at a lower capture level";
-const questionDiffers = "the agent asked something other than the text that was shown, so it did not use the answer. Answer in the agent’s terminal";
+const questionDiffers = "the agent asked something other than the text that was shown, so it did not use the answer";
+const tooLateToWithdraw = "the question had already ended. If it was allowed, a worker may have taken that answer";
 
 /** @type {Map<string, Command>} by ID */
 const commands = new Map();
@@ -89,9 +90,10 @@ function refuse(command, reason, hasOtherCopy) {
 /** @param {string} code @param {string} detail */
 const explain = (code, detail) => (code === "no-route" || !detail ? explanations.get(code) ?? (code || "no reason was given") : detail);
 
-/** Says why an agent has rejected a command, at any capture level. @param {AgentEvent} event */
-export function explainRejection({ sluicereason, data }) {
-	if (sluicereason === "question-differs") return questionDiffers;
+/** Says why an agent has rejected a command, at any capture level. @param {AgentEvent} event @param {string} [type] the command's */
+export function explainRejection({ session, sluicereason, data }, type) {
+	if (sluicereason === "question-differs") return isKept(session) ? questionDiffers : `${questionDiffers}. Answer in the agent’s terminal`;
+	if (sluicereason === "question-closed" && type === "control.cancel") return tooLateToWithdraw;
 	if (sluicereason === "text-withheld") return textWithheld;
 	if (sluicereason === "question-closed") return "the question had closed before the answer arrived, so it was not applied";
 	if (sluicereason === "not-asked") return text(data?.detail) || notAsked;
@@ -115,7 +117,7 @@ export function noteEffect(event) {
 	// An agent that has restarted may reject the copy of a command that it has applied.
 	const hasOtherCopy = command.copies > 1;
 	if (event.type !== "control.rejected") command.state = "accepted";
-	else if (command.state !== "accepted" || !hasOtherCopy) refuse(command, explainRejection(event), hasOtherCopy);
+	else if (command.state !== "accepted" || !hasOtherCopy) refuse(command, explainRejection(event, command.event.type), hasOtherCopy);
 	if (event.type === "control.rejected") command.differs ||= event.sluicereason === "question-differs";
 	if (!event.type.startsWith("control.")) command.outcome = event;
 	report(command);

@@ -4,7 +4,7 @@
 import { digest } from "./digest.mjs";
 import { nameOf } from "./names.mjs";
 import { readChoices } from "./prompt.mjs";
-import { record, text } from "./wire.mjs";
+import { isKept, record, text } from "./wire.mjs";
 import { ownerOf } from "./words.mjs";
 
 /** @import {Question} from "./questions.mjs" */
@@ -32,7 +32,7 @@ function hostOf(source) {
 export function headingOf(row, event) {
 	/** @type {Partial<Row>} */
 	const names = row.renamed?.includes(event.id) ? {} : row;
-	const [agent, host, project, person] = [event.agent, hostOf(event.source), event.sluiceproject, event.sluiceperson].map((name) => text(name).slice(0, maxNameLength));
+	const [agent, host, project, person] = [event.agent, isKept(row.session) ? "" : hostOf(event.source), event.sluiceproject, event.sluiceperson].map((name) => text(name).slice(0, maxNameLength));
 	const name = nameOf({ session: row.session, started: row.started, agent, title: names.title, label: names.label, questions: [event] });
 	const place = project || names.project;
 	return { title: place || name, task: place ? name : "", who: ownerOf({ ...row, person: row.owner || person || names.person, host, agent }) };
@@ -50,10 +50,10 @@ export const differ = (a, b) => !!a.data && !!b.data && wordingOf(a) !== wording
 /** Reports whether the relay, this page or the agent has found a second text (R2506, R2507). @param {Question} question */
 export const inConflict = ({ disputed, attempts }) => disputed === true || attempts.some(({ differs }) => differs);
 
-/** Returns the one option of a question in conflict. Its label is not the question's, which may be forged. @param {AgentEvent} event */
-export function denialOf({ data }) {
+/** Returns the one option of a question whose text is in doubt. Its label is not the question's, which may be forged. @param {AgentEvent} event */
+export function denialOf({ session, data }) {
 	const offered = readChoices(data?.options).map(({ id }) => id);
-	const id = offered.includes("decline") && !offered.includes("deny") ? "decline" : "deny";
+	const id = offered.includes("decline") && !offered.includes("deny") && !isKept(session) ? "decline" : "deny";
 	return readChoices([{ id }])[0];
 }
 
@@ -63,7 +63,7 @@ export function denialOf({ data }) {
  * @returns {Pick<AgentEvent, "capture" | "data"> | undefined}
  */
 export function bind(question, shown, answer) {
-	if (inConflict(question)) {
+	if (inConflict(question) || (isKept(shown.session) && !shown.data)) {
 		// The text on the card may be the forged one, and its digest would void the denial.
 		if (answer.option !== denialOf(shown).id) return undefined;
 		return { capture: answer.text ? "redacted" : undefined, data: { answer } }; // the level of free text (AEP-0004)

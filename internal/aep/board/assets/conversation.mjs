@@ -9,7 +9,9 @@ import { clock, format } from "./format.mjs";
 import { itemsIn, placeItem, removeItem } from "./parts.mjs";
 import { showText } from "./reply.mjs";
 import { reveal, spelledOut } from "./reveal.mjs";
-import { eventKey } from "./wire.mjs";
+import { relay } from "./rows.mjs";
+import { eventKey, isKept, text as textOf } from "./wire.mjs";
+import { askToWithdraw } from "./withdraw.mjs";
 import { dayOf, excerpt } from "./words.mjs";
 
 /** @import {Entry} from "./entries.mjs" */
@@ -123,6 +125,7 @@ function showEntry(item, entry, place, call) {
 	renderList(find(".inner", item), "entry", asked, (one) => eventKey(one.event), (inner, one) => updateEntry(inner, one, place, entry));
 	if (excerpt(command) !== command) offer(item, "Whole command", command, "command", reveal);
 	if (call) return;
+	if (kind === "asked" && isKept(event.session)) offerWithdrawal(item, entry);
 	const { args, diff, plan, output, result, error } = contentsOf(entry);
 	offer(item, "Arguments", args, "arguments", showPlain);
 	offer(item, "Change", diff, "diff", showDiff);
@@ -130,6 +133,13 @@ function showEntry(item, entry, place, call) {
 	offer(item, "Output", output === detail ? "" : output, "output", showPlain);
 	offer(item, "Whole result", result, "whole-result", showPlain);
 	offer(item, "Whole error", error, "whole-error", showPlain);
+}
+
+/** Gives a kept question's entry a button for as long as the question is live (R5082). @param {HTMLElement} item @param {Entry} entry */
+function offerWithdrawal(item, { event, ending = {}, isOver }) {
+	const button = /** @type {HTMLElement} */ (item.querySelector(".withdraw") ?? item.appendChild(element("button", "withdraw plain", ["Withdraw…"])));
+	button.hidden = !relay.mayControl || !!(isOver || ending["attention.resolved"] || ending["attention.timeout"]);
+	button.onclick = () => askToWithdraw(event.session ?? "", textOf(event.sluicekey), "attention.answered" in ending);
 }
 
 /** @param {HTMLElement} body @param {string} text */

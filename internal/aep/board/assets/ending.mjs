@@ -12,6 +12,7 @@ import { excerpt } from "./words.mjs";
 
 const verbs = new Map([["allow", "Allowed"], ["deny", "Denied"], ["decline", "Declined"]]);
 const keptEnds = new Map([["withdrawn", "Withdrawn"], ["void", "Voided"], ["expired", "Expired"]]);
+const setAside = new Map([["set-aside", "its approver is no longer asked"], ["revoked", "its approver’s access has ended"]]);
 
 /** Returns the name of the chosen option, if there is one. A wider allow keeps its whole label. @param {AgentEvent} asked @param {AgentEvent | undefined} answer */
 function chosen(asked, answer) {
@@ -60,6 +61,8 @@ function describeKept(asked, ending) {
 	const { "attention.answered": answered, "attention.resolved": resolved } = ending;
 	const answer = describeAnswer(asked, ending);
 	const reason = text(resolved?.sluicereason);
+	if (reason === "replaced") return "Asked again, with another list of approvers";
+	if (setAside.has(reason)) return `Asked again. The answer${answered ? ` (${answer})` : ""} was set aside, because ${setAside.get(reason)}`;
 	if (reason) {
 		const end = [keptEnds.get(reason) ?? "Ended", verified(resolved)].filter(Boolean).join(" ");
 		return answered ? `${end} before a worker took the answer (${answer})` : `${end} without an answer`;

@@ -3,6 +3,7 @@
 import { showLabel } from "./content.mjs";
 import { byIndex, children, find, renderList } from "./dom.mjs";
 import { visible } from "./format.mjs";
+import { readNumber } from "./numbers.mjs";
 import { readChoices, readLabel } from "./prompt.mjs";
 import { list, record, text } from "./wire.mjs";
 import { capital } from "./words.mjs";
@@ -45,10 +46,9 @@ export function showFields(parent, fields) {
 		typed.hidden = !field.typed;
 		typed.ariaLabel = field.choices.length ? "Other" : visible(field.label);
 		typed.placeholder = field.choices.length ? "Other" : "";
-		if (field.type === "number") Object.assign(typed, { type: "number", step: "any" });
+		// An input of the type number drops a comma, and follows the mouse wheel. A phone's keypad for decimals has no minus.
+		typed.inputMode = field.type === "number" && typeof field.min === "number" && field.min >= 0 ? "decimal" : "text";
 		if (field.initial !== undefined) showValue(element, field, field.initial);
-		if (typeof field.min === "number") typed.min = String(field.min);
-		if (typeof field.max === "number") typed.max = String(field.max);
 		element.oninput = ({ target }) => {
 			for (const input of inputs("input", element)) {
 				input.setCustomValidity("");
@@ -83,32 +83,24 @@ function unescaped(typed, initial) {
 	return typed.replace(/\\u[0-9a-f]{4}/g, (escape) => characters.get(escape) ?? escape);
 }
 
-/** @param {HTMLElement} element @param {Field} field */
-function valueOf(element, field) {
+/** Returns a field's value, or says why it cannot be sent. @param {HTMLElement} element @param {Field} field @returns {{value?: unknown, fault?: string}} */
+function readValue(element, field) {
 	const given = [...inputs(":checked", element), ...inputs(".typed", element)].map((input) => input.value).filter((value) => value.trim());
-	if (given.length === 0) return undefined;
-	if (field.multi) return given;
-	if (field.type === "boolean") return given[0] === "true";
-	if (field.type === "number") return Number(given[0]);
-	return unescaped(given[0], field.initial ?? "");
-}
-
-/** Says why a field's value cannot be sent, or returns "". @param {Field} field @param {unknown} value */
-function faultOf(field, value) {
-	if (field.required && value === undefined) return "This needs an answer.";
-	const isInexact = typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
-	return isInexact ? "This has too many digits. The agent would get another number." : "";
+	if (given.length === 0) return field.required ? { fault: "This needs an answer." } : {};
+	if (field.multi) return { value: given };
+	if (field.type === "boolean") return { value: given[0] === "true" };
+	if (field.type === "number") return readNumber(given[0], field);
+	return { value: unescaped(given[0], field.initial ?? "") };
 }
 
 /** Returns the values by field, or points at the first one that cannot be sent. @param {HTMLElement} parent @param {Field[]} fields */
 export function readValues(parent, fields) {
 	const elements = children(parent);
-	const values = fields.map((field, i) => valueOf(elements[i], field));
-	const faults = fields.map((field, i) => faultOf(field, values[i]));
-	const faulty = faults.findIndex(Boolean);
-	if (faulty < 0) return Object.fromEntries(fields.map((field, i) => [field.id, values[i]]));
+	const read = fields.map((field, i) => readValue(elements[i], field));
+	const faulty = read.findIndex(({ fault }) => fault);
+	if (faulty < 0) return Object.fromEntries(fields.map((field, i) => [field.id, read[i].value]));
 	const [first] = inputs("input", elements[faulty]);
-	first.setCustomValidity(faults[faulty]);
+	first.setCustomValidity(read[faulty].fault ?? "");
 	first.reportValidity();
 	return undefined;
 }

@@ -6,6 +6,7 @@
 import { showCard } from "./card.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
 import { keptOf, shownUnder } from "./kept.mjs";
+import { isLinked } from "./keptentries.mjs";
 import { outcomeOf } from "./outcome.mjs";
 import { paintNow, repaint } from "./paint.mjs";
 import { awaitedHere, awaitsOthers, deadlineOf, questions, unlisted } from "./questions.mjs";
@@ -112,7 +113,8 @@ export function showInbox(only) {
 	const key = only && placeKey(only);
 	const all = [...questions.values()].filter(({ row }) => !key || placeKey(row) === key || placeKey(shownUnder(row)) === key);
 	all.sort((a, b) => rank(a) - rank(b) || Number(hasMadeWay(a)) - Number(hasMadeWay(b)) || deadlineOf(a) - deadlineOf(b) || 0);
-	const linked = all.find(({ event }) => event.id === only?.question);
+	const named = all.filter(({ event }) => only?.question && isLinked(event, only.session, only.question));
+	const linked = named.find(({ closedAt }) => !closedAt) ?? named[0];
 	const ordered = linked && !hasMadeWay(linked) ? [linked, ...all.filter((question) => question !== linked)] : all;
 	const waiting = ordered.filter((question) => !isDone(question));
 	const answerable = waiting.filter((question) => rank(question) === 0).length;

@@ -4,7 +4,7 @@
 import { perChange, rows } from "./rows.mjs";
 import { isKept, placeKey, text } from "./wire.mjs";
 
-/** @import {Place, Row} from "./wire.mjs" */
+/** @import {AgentEvent, Place, Row} from "./wire.mjs" */
 
 /**
  * Returns the asking session if the row is a kept question's, and else "". A ceiling of none hides `parent`, but no attribute.
@@ -35,6 +35,9 @@ export const keptOf = (place) => current().get(placeKey(place)) ?? [];
 
 /** Reports whether a kept question waits for an answer, or for a worker to take it. @param {Row} row */
 export const isLive = ({ state }) => state !== "ended";
+
+/** Reports whether an attention.resolved ends only a round, after which the question is asked again (R5029). @param {AgentEvent | undefined} resolved */
+export const endsRound = (resolved) => isKept(resolved?.session) && ["replaced", "set-aside", "revoked"].includes(text(resolved?.sluicereason));
 
 /** Says that a session has an answer which waits for a worker, if so. @param {Place} place */
 export const untakenNote = (place) => (keptOf(place).some((row) => isLive(row) && !row.open_questions) ? "answer not taken yet" : "");

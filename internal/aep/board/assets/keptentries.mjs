@@ -10,7 +10,7 @@ import { relay, rows } from "./rows.mjs";
 import { isKept, keyOf, placeKey } from "./wire.mjs";
 
 /** @import {Entry} from "./entries.mjs" */
-/** @import {Place, Row} from "./wire.mjs" */
+/** @import {AgentEvent, Place, Row} from "./wire.mjs" */
 
 /**
  * @typedef {object} Known One kept question.
@@ -18,7 +18,8 @@ import { isKept, keyOf, placeKey } from "./wire.mjs";
  * @property {string} [version] of its row, when the latest read began
  * @property {boolean} [isReading]
  * @property {boolean} [hasFailed] the latest read has failed for good
- * @property {Entry} [entry]
+ * @property {Entry} [entry] of its present round
+ * @property {(string | undefined)[]} [ids] of its rounds' requests
  */
 
 /**
@@ -43,7 +44,7 @@ export function keptEntries(place) {
 	learn(reading, keptOf(place));
 	for (const question of reading.known.values()) {
 		const row = rows.get(placeKey(question.row));
-		const version = keyOf(row?.state, row?.since);
+		const version = keyOf(row?.state, row?.since, row?.questions?.[0]?.id);
 		if (question.isReading || question.version === version) continue;
 		question.version = version;
 		void read(reading, question);
@@ -56,6 +57,15 @@ export function keptNote() {
 	if (!reading) return "";
 	if ([...reading.known.values()].some(({ hasFailed }) => hasFailed)) return "A kept question could not be read.";
 	return reading.hasMore ? "Only the latest kept questions are shown here." : "";
+}
+
+/**
+ * Reports whether an address leads to a request. It may name a kept question by its own session, or by any of its rounds.
+ * @param {AgentEvent} event @param {string} session the address's @param {string} question likewise
+ */
+export function isLinked({ id, session: own = "", cause }, session, question) {
+	if (id === question) return true;
+	return isKept(own) && (own === session || [own, cause, ...reading?.known.get(own)?.ids ?? []].includes(question));
 }
 
 /** Puts each kept question among a session's own entries, by its time. @param {Entry[]} own @param {Entry[]} kept oldest first */
@@ -100,7 +110,9 @@ async function read(into, question) {
 	const page = await persistently(request, () => reading === into).catch(() => undefined);
 	question.isReading = false;
 	question.hasFailed = !page;
-	question.entry = fold(page?.events ?? []).find(({ kind }) => kind === "asked");
+	const rounds = fold(page?.events ?? []).filter(({ kind }) => kind === "asked");
+	question.entry = rounds.at(-1);
+	question.ids = rounds.flatMap(({ event }) => [event.id, event.cause]);
 	into.entries = [...into.known.values()].flatMap(({ entry }) => entry ?? []);
 	repaint();
 }

@@ -3,10 +3,11 @@
 
 import { verified } from "./actor.mjs";
 import { sessionEvents } from "./api.mjs";
+import { keptOf } from "./kept.mjs";
 import { repaint } from "./paint.mjs";
 import { Temporary, waitAfter } from "./retry.mjs";
 import { relay } from "./rows.mjs";
-import { keyOf, remember, text } from "./wire.mjs";
+import { isKept, keyOf, remember, text } from "./wire.mjs";
 import { capital, causeOf, reasonWords, replyOf, replyTypes } from "./words.mjs";
 
 /** @import {AgentEvent, Row} from "./wire.mjs" */
@@ -76,7 +77,16 @@ export const knownPauseTime = (row) => lookups.get(pauseKey(row))?.account?.time
 export const isEndedAsk = (row) => row.agent === "ask" && row.state === "ended" && !row.last_run;
 
 /** Is accountOf for such a call. @param {Row} row */
-export const stopOf = (row) => lookUp(runKey(row), () => readPhase(row, "stopped"));
+export function stopOf(row) {
+	const [kept] = isKept(row.session) ? [row] : keptOf(row); // each key has its own asking session (R5060)
+	return lookUp(runKey(row), () => (kept ? readWithdrawal(kept) : readPhase(row, "stopped")));
+}
+
+/** Reads who has stopped a kept question, and when. A worker's withdrawal names nobody. @param {Row} row @returns {Promise<Account>} */
+async function readWithdrawal(row) {
+	const { events: [end] } = await sessionEvents(row, { filter: JSON.stringify({ type: "attention.resolved" }), last: "1", fresh: "1" });
+	return end?.sluicereason === "withdrawn" ? { by: teammateOf(row, end), time: end.time, reply: `Key: ${text(end.sluicekey)}` } : {};
+}
 
 /** Reads who has last brought a session into a phase, and when. @param {Row} row @param {string} subject @returns {Promise<Account>} */
 async function readPhase(row, subject) {

@@ -5,7 +5,7 @@ import { ownDevice } from "./device.mjs";
 import { awaitedHere, unlisted } from "./questions.mjs";
 import { relay, rows } from "./rows.mjs";
 import { closeNotifications } from "./subscription.mjs";
-import { text } from "./wire.mjs";
+import { isKept, text } from "./wire.mjs";
 
 const pause = 1000;
 let lookedAt = -Infinity;
@@ -16,6 +16,8 @@ function isOutdated({ tag, data }) {
 	if (tag === "questions") return awaitedHere(all) === 0;
 	const place = new URLSearchParams(text(data));
 	const id = place.get("question");
+	// A kept question's next round gets none unless it is news, so the first one stands for all.
+	if (id !== null && isKept(place.get("session") ?? "")) return awaitedHere(all.filter((row) => row.session === place.get("session"))) === 0;
 	// A question's repetition for the terminal gets no notification of its own.
 	const isOpen = all.some((row) => row.session === place.get("session") && (unlisted(row) > 0 || row.questions?.some((event) => event?.id === id || event?.cause === id)));
 	return id !== null && !isOpen;

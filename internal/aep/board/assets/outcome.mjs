@@ -4,10 +4,11 @@ import { addresseesText } from "./addressees.mjs";
 import { isInDoubt } from "./commands.mjs";
 import { inConflict } from "./consent.mjs";
 import { describeChoice, describeEnding } from "./ending.mjs";
+import { endsRound } from "./kept.mjs";
 import { takesCommand } from "./prompt.mjs";
 import { endingOf, isAddressedToOthers } from "./questions.mjs";
 import { codingTools, isForOthers, relay } from "./rows.mjs";
-import { isKept } from "./wire.mjs";
+import { isKept, record } from "./wire.mjs";
 
 /** @import {Ending, Question} from "./questions.mjs" */
 /** @typedef {{tone: "good" | "warn" | "pending" | "plain", text: string}} Outcome */
@@ -43,7 +44,8 @@ function closed(question) {
 	const mine = winner(question, ending);
 	// Its words say whether the answer was taken, or was lost after all.
 	if (mine && isKept(question.event.session) && ending["attention.answered"]) return { tone: resolved?.sluicereason ? "warn" : "good", text: words };
-	const isEffective = resolved && (resolved.data?.resolution ?? "answered") === "answered";
+	const isLateDeny = endsRound(resolved) && record(mine?.event.data?.answer).option === "deny"; // it counts for the next round (R5029)
+	const isEffective = isLateDeny || (resolved && (resolved.data?.resolution ?? "answered") === "answered");
 	if (mine && isEffective) {
 		const option = describeChoice(question.event, mine.event);
 		return { tone: "good", text: `Your answer has taken effect${option && `: ${option}`}.` };
@@ -78,7 +80,7 @@ function obstacle(question) {
 	if (row.owner && (isForOthers(row) || !relay.mayControl)) return `Waiting for ${row.owner}.`;
 	if (!takesCommand(event)) return addresseesText(event) ? `Waiting for ${addresseesText(event)} to answer in the application.` : "Answer in the agent’s terminal.";
 	if (!relay.mayControl) return "Waiting for an answer.";
-	if (!event.data && !inConflict(question)) return "The question cannot be shown here. Answer in the agent’s terminal.";
+	if (!event.data && !inConflict(question) && !isKept(row.session)) return "The question cannot be shown here. Answer in the agent’s terminal.";
 	if (!row.connected) return `${machine} seems to be offline, so its agent cannot take an answer.${doubt}`;
 	return row.commands && !row.commands.includes(respond) ? "This agent takes no answers from here." : "";
 }

@@ -1,7 +1,7 @@
 // The questions of the inbox, in the order in which the page first saw them.
 // Rows say whether a question is open. Events say how it ended.
 
-import { namesOnlyOthers } from "./addressees.mjs";
+import { isMereHandover, namesOnlyOthers } from "./addressees.mjs";
 import { sessionEvents } from "./api.mjs";
 import { noteEffect } from "./commands.mjs";
 import { differ, headingOf, inConflict } from "./consent.mjs";
@@ -9,7 +9,7 @@ import { announce, repaint } from "./paint.mjs";
 import { readPrompt } from "./prompt.mjs";
 import { persistently } from "./retry.mjs";
 import { askingRows, awaited, ceiling, hasNamesake, isForOthers, now, rows } from "./rows.mjs";
-import { eventKey, keyOf, placeKey, remember, text } from "./wire.mjs";
+import { eventKey, isKept, keyOf, placeKey, remember, text } from "./wire.mjs";
 import { count } from "./words.mjs";
 
 /** @import {Command} from "./commands.mjs" */
@@ -110,7 +110,7 @@ export function syncQuestions() {
 		questions.set(question.key, question);
 		if (!question.event.data) void fetchText(question);
 	}
-	const news = fresh.filter((question) => !question.stale && !awaitsOthers(question));
+	const news = fresh.filter((question) => !question.stale && !awaitsOthers(question) && !isMereHandover(question.event));
 	if (news.length > 1) announce(count(news.length, "new question"));
 	else if (news.length) announce(`New question from ${news[0].heading.title}: ${readPrompt(news[0].event).ask.slice(0, 200)}`);
 }
@@ -162,6 +162,9 @@ function update(question, isListed) {
 	question.replaced = question.closedAt > 0 && (question.replaced || (question.disputed && hasSuccessor));
 	// If only its wait has changed, it must not look closed.
 	if (hasSuccessor && !question.disputed && !question.attempts.length) questions.delete(question.key);
+	// A round's card makes way for the next one's, unless it has to say what became of an answer that crossed the handover.
+	const hasNextRound = question.closedAt > 0 && isKept(question.row.session) && row?.open_questions;
+	if (hasNextRound && (!question.attempts.length || endingOf(question)["attention.answered"])) questions.delete(question.key);
 	const isOverdue = question.closedAt && performance.now() - question.closedAt > endingWithin;
 	if (isOverdue && lacksEnding(question)) void fetchEnding(question);
 }

@@ -3,11 +3,14 @@
 import { inConflict } from "./consent.mjs";
 import { itemOf } from "./conversation.mjs";
 import { children, find } from "./dom.mjs";
+import { shownUnder } from "./kept.mjs";
 import { questions } from "./questions.mjs";
 import { eventKey, keyOf, placeKey } from "./wire.mjs";
 
 /** @import {Entry, Folding} from "./entries.mjs" */
 /** @import {Place} from "./wire.mjs" */
+
+const maxCards = 3; // among more, an entry without its text would not tell which card is its own, and some have none
 
 /** @type {HTMLElement[]} */
 let marked = [];
@@ -16,10 +19,11 @@ let marked = [];
 export function markRepeats({ started, calls }, kept, place) {
 	/** @type {HTMLElement[]} */
 	const repeats = [];
-	for (const question of questions.values()) {
-		const { row, event, closedAt } = question;
+	const open = [...questions.values()].filter(({ row, closedAt }) => !closedAt && [row, shownUnder(row)].some((one) => placeKey(one) === placeKey(place)));
+	for (const question of open.length > maxCards ? [] : open) {
+		const { row, event } = question;
 		// The texts of a conflict stay in the conversation, where they can be compared.
-		if (closedAt || inConflict(question)) continue;
+		if (inConflict(question)) continue;
 		const asked = placeKey(row) === placeKey(place) ? started.get(keyOf("question", event.id)) : kept.find((entry) => entry.event.session === row.session);
 		if (asked?.tone !== "open" || asked.event.data?.prompt !== event.data?.prompt) continue;
 		const call = calls.get(event.id);

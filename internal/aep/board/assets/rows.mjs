@@ -1,7 +1,7 @@
 // The fleet as the relay last described it. A snapshot takes effect only when
 // it is complete, so the page never shows half a fleet.
 
-import { onlyReports, placeKey } from "./wire.mjs";
+import { isKept, onlyReports, placeKey } from "./wire.mjs";
 
 /** @import {Place, Row, Snapshot} from "./wire.mjs" */
 
@@ -49,7 +49,7 @@ export function endSnapshot() {
 
 /** @param {Row} row */
 export function putRow(row) {
-	(arriving ?? rows).set(placeKey(row), row);
+	(arriving ?? rows).set(placeKey(row), isKept(row.session) ? { ...row, host: undefined } : row); // "relay" is no machine
 	changeCount++;
 }
 

@@ -10,7 +10,7 @@ import { keepingPlace } from "./following.mjs";
 import { askForEarlier, beginsLate, inOrder, isShort, loadEarlier, retry } from "./history.mjs";
 import { failureText, showHoles, unreadAfter } from "./holes.mjs";
 import { askerOf, keptOf, untakenNote, withQuestions } from "./kept.mjs";
-import { interleaved, keptEntries, keptNote } from "./keptentries.mjs";
+import { interleaved, isLinked, keptEntries, keptNote } from "./keptentries.mjs";
 import { accountOf, failureOf, hasFailed, pauseOf } from "./lastrun.mjs";
 import { nameAt, nameOf } from "./names.mjs";
 import { paintNow } from "./paint.mjs";
@@ -118,7 +118,7 @@ function nameFrom(place, events) {
 
 /** Says what became of a question that is not in the inbox. @param {History} past @param {string} id */
 export function linkedQuestionNote(past, id) {
-	const asked = [...entries, ...kept].flatMap((entry) => entry.asked ?? entry).findLast(({ kind, event }) => kind === "asked" && event.id === id);
+	const asked = [...entries, ...kept].flatMap((entry) => entry.asked ?? entry).findLast(({ kind, event }) => kind === "asked" && isLinked(event, past.place.session, id));
 	if (!asked && isShort(past) && !past.failure) loadEarlier();
 	if ((past.loading || past.unread) && !asked) return "";
 	if (asked?.tone === "open") return "The linked question is further up, in the conversation.";

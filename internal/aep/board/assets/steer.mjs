@@ -1,16 +1,19 @@
 // Stop, pause and say, where the agent accepts them and the token may.
 
 import "./composing.mjs";
+import { addresseesText } from "./addressees.mjs";
 import { newCommand, problemOf, sendCommand } from "./commands.mjs";
 import { find, setText } from "./dom.mjs";
 import { runToStop } from "./entries.mjs";
 import { dropNote, isDrop, lookUpOutcomes, showInstruction, takeInstruction } from "./instructions.mjs";
 import { keptOf } from "./kept.mjs";
-import { repaint } from "./paint.mjs";
+import { paintNow } from "./paint.mjs";
 import { guardPresses } from "./pressguard.mjs";
+import { awaitsOthers, questions } from "./questions.mjs";
 import { codingTools, isForOthers, relay } from "./rows.mjs";
 import { isKept, placeKey, remember } from "./wire.mjs";
-import { count } from "./words.mjs";
+import { withdraw } from "./withdraw.mjs";
+import { count, number } from "./words.mjs";
 
 /** @import {Command} from "./commands.mjs" */
 /** @import {Entry} from "./entries.mjs" */
@@ -20,7 +23,6 @@ const effects = new Map([["control.cancel", "Stopped."], ["control.pause", "Paus
 const openToAll = ["control.cancel", "control.pause"]; // whoever owns the session
 const maxAttempts = 8;
 const maxSessions = 64;
-const maxWithdrawals = 100; // at one press
 const message = /** @type {HTMLTextAreaElement} */ (find("#say-text"));
 const stopGuard = guardPresses(find("#stop"));
 const pauseGuard = guardPresses(find("#pause"));
@@ -30,6 +32,11 @@ let shown = ""; // the session that the controls belong to
 const attemptsBySession = new Map();
 /** @type {Command[]} what the latest Stop has sent to the kept questions of the session on show */
 let withdrawals = [];
+/**
+ * What Stop is asking the user to confirm. A question that comes later is no part of it.
+ * @type {{endsSession: boolean, hasStoppedRun: boolean, kept: Set<string>} | undefined}
+ */
+let asking;
 
 /** Reports whether a session is still as a command has left it. @param {AgentEvent} command @param {AgentEvent} outcome @param {Row | undefined} row */
 function isInEffect({ type, run }, outcome, row) {
@@ -56,25 +63,34 @@ function progressOf(tried, row) {
 /** Says what has become of the withdrawals. The relay accepts one only once it has taken effect. */
 function showWithdrawals() {
 	const problem = withdrawals.map((command) => problemOf([command])).find(Boolean);
-	const isDone = withdrawals.every(({ state }) => state === "accepted");
-	const progress = isDone ? `Withdrew ${count(withdrawals.length, "kept question")}.` : "Withdrawing…";
-	const result = problem ? `Withdrawing a kept question: ${problem}` : progress;
+	const done = withdrawals.filter(({ state }) => state === "accepted").length;
+	const share = `${done < withdrawals.length ? `${number(done)} of ` : ""}${count(withdrawals.length, "kept question")}`;
+	const isBusy = withdrawals.some(({ state }) => state === "sending");
+	const result = isBusy ? "Withdrawing…" : `Withdrew ${share}. ${problem ?? ""}`.trim();
 	setText(find("#withdrawal-result"), withdrawals.length > 0 ? result : "");
 	find("#withdrawal-result").classList.toggle("error", problem !== undefined);
 }
 
-/** Stops the sessions of kept questions, which no command to the asking session reaches (R5082). @param {Row[]} kept */
-function withdraw(kept) {
-	withdrawals = kept.slice(0, maxWithdrawals).map(({ session }) => newCommand("control.cancel", { session, data: { scope: "session" } }));
-	withdrawals.forEach(sendCommand);
+/** Says how many of some kept questions are other people's, or already allowed. No list of approvers names a plain token. @param {Row[]} kept */
+function stakesOf(kept) {
+	const forOthers = [...questions.values()].filter((one) => !one.closedAt && (awaitsOthers(one) || (!relay.name && addresseesText(one.event))));
+	const theirs = new Set(forOthers.map(({ row }) => placeKey(row)));
+	/** @param {(row: Row) => boolean} test @param {string} words */
+	const part = (test, words) => {
+		const n = kept.filter(test).length;
+		return n > 0 ? ` ${number(n)} ${n === 1 ? "is" : "are"} ${words}.` : "";
+	};
+	return part((row) => theirs.has(placeKey(row)), "for other people") + part((row) => !row.open_questions, "already allowed");
 }
 
-/** Asks whether to go on with a Stop that ends no run. @param {boolean} endsSession @param {number} keptCount */
-function wordEnding(endsSession, keptCount) {
-	const questions = count(keptCount, "kept question");
-	const also = keptCount > 0 ? `, and withdraw its ${questions}` : "";
-	setText(find("#ending p"), endsSession ? `No run is open. End the whole session${also}?` : `Withdraw ${questions}? No worker will get an answer.`);
+/** Asks whether to end more than a run (R5082). @param {NonNullable<typeof asking>} asked @param {Row[]} kept */
+function wordEnding({ endsSession, hasStoppedRun }, kept) {
+	const all = count(kept.length, "kept question");
+	const withdrawal = hasStoppedRun ? `Also withdraw this session’s ${all}?` : `Withdraw ${all}?`;
+	const question = endsSession ? `No run is open. End the whole session${kept.length > 0 ? `, and withdraw its ${all}` : ""}?` : withdrawal;
+	setText(find("#ending p"), kept.length > 0 ? `${question}${stakesOf(kept)} No worker will get an answer.` : question);
 	setText(find("#end"), endsSession ? "End session" : "Withdraw");
+	setText(find("#end-cancel"), hasStoppedRun ? "Keep" : "Cancel");
 }
 
 /**
@@ -109,8 +125,8 @@ export function showSteering(place, row, entries) {
 		if (left?.state === "accepted") attemptsBySession.delete(shown);
 		shown = key;
 		withdrawals = [];
+		asking = undefined;
 		void lookUpOutcomes(place);
-		offer("#ending", false);
 	}
 	const attempts = attemptsBySession.get(key) ?? [];
 	const declared = declaredBy(row);
@@ -130,8 +146,10 @@ export function showSteering(place, row, entries) {
 	pauseGuard.aim(key, row && toggle);
 	showInstruction(message, place);
 	const hasBox = say !== undefined || message.value !== ""; // what cannot be sent can still be copied
-	if (!mayStop || stopsRun) offer("#ending", false);
-	wordEnding(stopsAgent, kept.length);
+	const doomed = kept.filter(({ session }) => asking?.kept.has(session));
+	if (asking?.endsSession ? !stopsAgent || stopsRun : doomed.length === 0) asking = undefined;
+	if (asking) wordEnding(asking, doomed);
+	offer("#ending", asking !== undefined);
 	offer("#pause", accepted.includes(toggle));
 	offer("#stop", mayStop);
 	offer("#say", hasBox);
@@ -146,25 +164,27 @@ export function showSteering(place, row, entries) {
 		const alike = (attemptsBySession.get(key) ?? []).filter(({ event }) => event.type === next.event.type);
 		remember(attemptsBySession, key, [...alike, next].slice(-maxAttempts), maxSessions);
 		sendCommand(next);
-		offer("#ending", false);
+		asking = undefined;
 	};
 	/** @param {string} type @param {object} [fields] */
 	const command = (type, fields) => attempt(newCommand(type, { session: place.session, ...fields }));
 	find("#pause").onclick = (click) => {
 		if (!pauseGuard.isLate(click)) command(toggle);
 	};
-	/** @param {object} fields of the command to the agent */
-	const stop = (fields) => {
-		withdraw(kept);
-		if (stopsAgent) command("control.cancel", fields);
-		offer("#ending", false);
+	find("#end").onclick = (click) => {
+		if (!asking || click.detail > 1) return; // it may have come up under a double tap on Stop
+		withdrawals = withdraw(doomed.map(({ session }) => session));
+		if (asking.endsSession) command("control.cancel", { data: { scope: "session" } });
+		asking = undefined;
+		paintNow();
 	};
-	find("#end").onclick = () => stop({ data: { scope: "session" } });
 	find("#stop").onclick = (click) => {
 		if (stopGuard.isLate(click)) return;
-		if (stopsRun) return stop({ run, data: { scope: "run" } });
-		offer("#ending", true);
-		find("#end-cancel").focus();
+		// The agent withdraws the kept questions for which that run waits. Only it knows which those are.
+		if (stopsRun) command("control.cancel", { run, data: { scope: "run" } });
+		asking = { endsSession: stopsAgent && !stopsRun, hasStoppedRun: stopsRun, kept: new Set(kept.map(({ session }) => session)) };
+		paintNow();
+		if (asking) find("#end-cancel").focus();
 	};
 	find("#say").onsubmit = (event) => {
 		event.preventDefault();
@@ -180,6 +200,6 @@ message.addEventListener("keydown", (pressed) => {
 
 find("#end-cancel").onclick = () => {
 	find("#stop").focus();
-	offer("#ending", false);
-	repaint();
+	asking = undefined;
+	paintNow();
 };

@@ -19,6 +19,8 @@
  * @property {unknown} [sluiceby] the grant that sent the command behind it
  * @property {unknown} [sluicereason] the cause of a rejection, or of a kept question's end, at every capture level
  * @property {unknown} [sluiceasker] the session that has asked a kept question
+ * @property {unknown} [sluicekey] a kept question's key
+ * @property {unknown} [sluicenamed] the names that a handover has added, as the text of a JSON array
  * @property {number} [epoch]
  * @property {number} [seq]
  * @property {Record<string, unknown>} [data]

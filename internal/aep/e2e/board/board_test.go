@@ -29,6 +29,7 @@ const grants = `grant = [
 	{name = "wall", token = "secret-wall", fleet = "blue", may = ["observe"]},
 	{name = "guest", token = "secret-guest", fleet = "blue", may = ["observe", "control"], capture = "metadata"},
 	{name = "blind", token = "secret-blind", fleet = "blue", may = ["observe"], capture = "none"},
+	{name = "sealed", token = "secret-sealed", fleet = "blue", may = ["observe", "control"], capture = "none"},
 	{name = "plus", token = "secret+plus/=", fleet = "blue", may = ["observe"]},
 ]`
 
@@ -221,17 +222,22 @@ func TestBoard(t *testing.T) {
 	run("stopSparesTheNextRun", access)            // R4366
 	run("aRestartEndsTheOldWork", access)          // R4960
 
-	run("aKeptQuestionStandsForItsSession", access, plain, "SLUICE_HISTORY=64MiB")  // R5080, R5081, R5083
-	run("stopWithdrawsKeptQuestions", access, "SLUICE_HISTORY=64MiB")               // R5082, R5083
-	run("anUntakenAllowExpires", access, "SLUICE_HISTORY=64MiB")                    // R5083
-	run("aRevokedAllowIsVoid", testrelay.Access(t, grants), "SLUICE_HISTORY=64MiB") // R5083
-	run("aLowCeilingOnlyDeniesKeptQuestions", access, "SLUICE_HISTORY=64MiB")       // R5022, R5083
+	run("aKeptQuestionStandsForItsSession", access, plain, "SLUICE_HISTORY=64MiB")            // R5080, R5081, R5083
+	run("stopWithdrawsKeptQuestions", access, "SLUICE_HISTORY=64MiB")                         // R5082, R5083
+	run("anUntakenAllowExpires", access, "SLUICE_HISTORY=64MiB")                              // R5083
+	run("stopWithdrawsAsManyAsItSays", access, "SLUICE_HISTORY=64MiB")                        // R4382, R5082
+	run("aCardOrAnEntryWithdrawsItsQuestion", access, "SLUICE_HISTORY=64MiB")                 // R5082, R5083
+	run("aStoppedAskWithAKeyIsInTheInbox", testrelay.Access(t, team), "SLUICE_HISTORY=64MiB") // R2870
+	run("aQuestionHasOneCardThroughItsRounds", access, "SLUICE_HISTORY=64MiB")                // R5081, R5083
+	run("anAnswerCrossesAHandover", access, "SLUICE_HISTORY=64MiB")                           // R5029
+	run("aLowCeilingOnlyDeniesKeptQuestions", access, "SLUICE_HISTORY=64MiB")                 // R5022, R5083
 
 	run("anApproverSeesAllHerAnswers", access, "SLUICE_HISTORY=64MiB")   // R5081
 	run("keptQuestionsAreListed", access, plain, "SLUICE_HISTORY=64MiB") // R5051
 	run("anOlderNodeGivesNoList", access, "SLUICE_HISTORY=64MiB")        // R5050
 
 	run("anAmountIsCorrected", access, "SLUICE_HISTORY=64MiB") // R1753, R5090, R5092
+	run("aNumberIsSentAsItWasMeant", access)                   // R5092
 	run("anEditedTextKeepsItsLines", access)                   // R5092
 	run("aClosedCardShowsWhatWasAllowed", access, "SLUICE_HISTORY=64MiB")
 	run("optionsBearTheirLabels", access) // R5092
@@ -262,6 +268,8 @@ func TestBoard(t *testing.T) {
 		run("reloadsBackOff", access)                                         // R4223
 		run("debugEventsAreReadWithinBounds", access, "SLUICE_HISTORY=64MiB") // R4364
 		run("twoHundredAgents", access)
+
+		run("aRevokedAllowIsSetAside", testrelay.Access(t, grants), "SLUICE_HISTORY=64MiB") // R5083
 	}
 
 	run("usageIsCharted", access)          // R2380, R2381, R2382

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { relay } from "./setup.mjs";
 import { awaitText, button, checkAccessible, openBoard, press } from "./tab.mjs";
 
-/** @import {Page} from "./tab.mjs" */
+/** @import {Locator, Page} from "./tab.mjs" */
 
 async function connectClient() {
 	const source = await (await fetch(`${relay}/client.mjs`)).text();
@@ -13,6 +13,9 @@ async function connectClient() {
 
 /** @param {Page} page @param {string} prompt */
 const cardOf = (page, prompt) => page.locator(".question:visible", { hasText: prompt });
+
+/** @param {Page | Locator} scope */
+const eurosOf = (scope) => scope.getByRole("textbox", { name: "Euros" });
 
 const note = "Late.\nSorry <b>again</b>";
 const fields = [
@@ -28,7 +31,7 @@ export async function anAmountIsCorrected() {
 		const asking = sluice.session(name).ask(`Refund ${name}?`, { fields, ...(key && { key }) });
 		const page = await openBoard(`token=secret-blue&session=${name}`);
 		const card = cardOf(page, `Refund ${name}?`);
-		const euros = card.getByRole("spinbutton", { name: "Euros" });
+		const euros = eurosOf(card);
 		assert.equal(await euros.inputValue(), "120");
 		assert.equal(await card.getByRole("textbox", { name: "Note" }).inputValue(), "Late.\\u000aSorry <b>again</b>");
 		assert.ok(await card.getByRole("radio", { name: "No" }).isChecked());
@@ -36,7 +39,8 @@ export async function anAmountIsCorrected() {
 		await checkAccessible(page);
 
 		const guest = await openBoard(`token=secret-guest&session=${name}`);
-		assert.equal(await guest.getByRole("spinbutton").inputValue(), "");
+		if (key) await awaitText(guest, "hides the text");
+		else assert.equal(await eurosOf(guest).inputValue(), "");
 		assert.doesNotMatch(await guest.content(), /Sorry/);
 		await guest.close();
 
@@ -60,6 +64,38 @@ export async function anAmountIsCorrected() {
 	await sluice.close();
 }
 
+export async function aNumberIsSentAsItWasMeant() {
+	const sluice = await connectClient();
+	const page = await openBoard();
+	const sent = new Map([["8,50", 8.5], ["8.50", 8.5], ["0.125", 0.125], ["-0,125", -0.125], ["−3", -3], [" 1200 ", 1200], ["1,2000", 1.2], ["1234,567", 1234.567], [",5", 0.5], ["1.125", 1.125]]);
+	const asking = sluice.session("a").ask("Book?", { fields: [
+		{ id: "euros", type: "number", default: 80, min: 0 },
+		{ id: "rate", type: "number", default: 1.375 },
+		...[...sent.keys()].map((_, i) => ({ id: `n${i}`, type: "number", default: 1.125 })),
+	] });
+	const card = cardOf(page, "Book?");
+	const euros = eurosOf(card);
+	for (const [i, typed] of [...sent.keys()].entries()) await card.getByRole("textbox", { name: `N${i}` }).fill(typed);
+	assert.deepEqual([await euros.getAttribute("inputmode"), await card.getByRole("textbox", { name: "Rate" }).getAttribute("inputmode")], ["decimal", "text"]);
+	const refused = {
+		"1,200": /Type 1200 if you mean thousands, or 1,2000 if/, "12.500": /two ways/, "1.200,50": /such as/, "1 200": /such as/, "8€": /such as/, "0x10": /such as/, "1e3": /such as/, "-": /such as/,
+		"-1": /at least 0/, "9007199254740993": /too many digits/, "0.12345678901234567890": /too many digits/,
+	};
+	for (const [typed, advice] of Object.entries(refused)) {
+		await euros.clear();
+		await euros.pressSequentially(typed);
+		await euros.press("Enter");
+		assert.equal(await euros.inputValue(), typed);
+		assert.match(await euros.evaluate((/** @type {HTMLInputElement} */ input) => input.validationMessage), advice, typed);
+	}
+	await euros.fill("80");
+	await euros.hover();
+	await page.mouse.wheel(0, 200);
+	await euros.press("Enter");
+	assert.deepEqual({ ...(await asking).values }, { euros: 80, rate: 1.375, ...Object.fromEntries([...sent.values()].map((value, i) => [`n${i}`, value])) });
+	await sluice.close();
+}
+
 export async function anEditedTextKeepsItsLines() {
 	const sluice = await connectClient();
 	const asking = sluice.session("a").ask("Refund?", { fields });
@@ -77,14 +113,14 @@ export async function aClosedCardShowsWhatWasAllowed() {
 		const asking = sluice.session(key ?? "live").ask(prompt, { fields, ...(key && { key }) });
 		const mine = cardOf(await openBoard(), prompt);
 		const theirs = cardOf(await openBoard(), prompt);
-		await theirs.getByRole("spinbutton").fill("50");
+		await eurosOf(theirs).fill("50");
 		await theirs.hover(); // keeps the closed card
-		await mine.getByRole("spinbutton").fill("80");
+		await eurosOf(mine).fill("80");
 		await mine.getByRole("radio", { name: "Yes" }).check();
 		await press(button(mine, "Allow"));
 		await asking;
 		await awaitText(theirs.locator(".outcome"), "Euros = 80");
-		assert.equal(await theirs.getByRole("spinbutton").inputValue(), "80");
+		assert.equal(await eurosOf(theirs).inputValue(), "80");
 		assert.ok(await theirs.getByRole("radio", { name: "Yes" }).isChecked());
 	}
 	await sluice.close();

@@ -296,7 +296,7 @@ export async function aRefusedFormSaysWhy() {
 	const question = session.ask({ kind: "form", prompt: "How many?", fields });
 	for (const place of ["", "&session=s1"]) {
 		const page = await openBoard(`token=secret-blue${place}`, { isMobile: true });
-		const field = card(page, question).getByRole("spinbutton").first();
+		const field = card(page, question).getByRole("textbox").first();
 		await field.fill("1.5");
 		await field.press("Enter");
 		session.emit("control.rejected", { reason: "invalid", detail: 'field "f_0" must be an integer' }, { cause: (await agent.nextCommand()).id });
