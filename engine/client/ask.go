@@ -40,10 +40,11 @@ type Question struct {
 	// Capture is the question's level: "metadata", "redacted" or "full", the default.
 	// Nothing is redacted. A reader with a lower ceiling does not see the prompt, and can only deny.
 	Capture string
-	Timeout time.Duration // the default is one hour, and with a Key 3 days
+	Timeout time.Duration // the default is one hour, and with a Key 14 days
 	// Key makes the relay keep the question, so that any process can ask it again in a
 	// session of this name, and one call takes the answer. From is then always published,
-	// DigestOptional is a usage error, and Run, Step and Cause are ignored.
+	// DigestOptional is a usage error, and Run, Step and Cause are ignored. A later call
+	// with another From hands the question over to those grants.
 	Key string
 	// NoWait makes Ask fail with [KindPending] while the question is open. It needs a Key.
 	NoWait bool

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/client/kept"
 	"github.com/sluice-relay/sluice/engine/client/transport"
 )
 
@@ -44,7 +45,7 @@ func statusErrorOf(response *http.Response) error {
 	if v := parseObject(body); v != nil {
 		e.code = v.text("error")
 		e.detail = cmp.Or(v.text("detail"), e.code)
-	} else if e.status == http.StatusBadRequest || e.fromRelay { // other texts are a proxy's, which may quote the token
+	} else if e.status == http.StatusBadRequest || e.fromRelay || kept.IsHeld(e.status, body) { // other texts are a proxy's, which may quote the token
 		e.detail = strings.TrimSpace(string(body))
 	}
 	return &retryError{e, retryAfter(response.Header.Get("Retry-After"))}

@@ -1,6 +1,8 @@
 package kept
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,6 +22,7 @@ const (
 	responseTime = 10 * time.Second
 	// maxResultBytes leaves room around the longest answer, which came in one message.
 	maxResultBytes = 8 << 20
+	maxReasonBytes = 4 << 10
 )
 
 // ErrUnsupported means that the relay lacks the route.
@@ -28,7 +31,14 @@ var ErrUnsupported = errors.New("it does not keep questions (404): upgrade it to
 var (
 	errSilent   = errors.New("it does not answer")
 	errNoResult = errors.New("its answer is not the state of a question")
+	errHeld     = errors.New("it holds the answer back")
 )
+
+// IsHeld reports whether a response says that the relay cannot hand an answer to this call yet,
+// and cannot ask again yet either (R5029). That is no outage.
+func IsHeld(status int, body []byte) bool {
+	return status == http.StatusServiceUnavailable && bytes.HasPrefix(body, []byte("held: "))
+}
 
 // Link is one call's way to a relay. It knows the address and the token, and which failures pass.
 type Link interface {
@@ -64,10 +74,13 @@ type call struct {
 	method   string
 	query    url.Values
 	body     []byte
+	waits    bool          // for a held answer too
+	isHeld   bool          // says the last response
 	wait     time.Duration // how long the relay may hold it; 0 until the first result
 	expiry   time.Time     // the question's, if it is known
 }
 
+// do returns errHeld, after a pause, if the call waits and the answer is held.
 func (c *call) do(caller context.Context) (Result, error) {
 	ctx := caller
 	if c.wait == 0 {
@@ -86,6 +99,8 @@ func (c *call) do(caller context.Context) (Result, error) {
 			return result, nil
 		case ctx.Err() != nil:
 			continue
+		case c.isHeld && c.waits:
+			return Result{}, cmp.Or(c.link.Retry(caller, err), errHeld)
 		case errors.Is(err, ErrUnsupported) && c.wait == 0 && began.IsZero():
 			// Later, it is an old node in a rolling upgrade, and another may have handed out the answer.
 			return Result{}, err
@@ -117,6 +132,7 @@ func (c *call) attempt(ctx context.Context, limit time.Duration) (result Result,
 			err = errSilent
 		}
 	}()
+	c.isHeld = false
 	response, err := c.link.Send(ctx, c.method, c.query, c.body)
 	if err != nil {
 		return Result{}, err
@@ -127,7 +143,11 @@ func (c *call) attempt(ctx context.Context, limit time.Duration) (result Result,
 	case http.StatusNotFound:
 		return Result{}, ErrUnsupported
 	default:
-		return Result{}, c.link.Refusal(response)
+		reason, _ := io.ReadAll(io.LimitReader(response.Body, maxReasonBytes)) // the status stands without it
+		c.isHeld = IsHeld(response.StatusCode, reason)
+		refusal := *response
+		refusal.Body = io.NopCloser(bytes.NewReader(reason))
+		return Result{}, c.link.Refusal(&refusal)
 	}
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxResultBytes))
 	if err != nil {

@@ -34,7 +34,7 @@ const (
 )
 
 // Question is a call of [Ask]. Only the first call for a key decides Agent, Capture,
-// Attributes, From and Timeout.
+// Attributes and Timeout. Another From hands the question over.
 type Question struct {
 	Session    string         `json:"session"`
 	Key        string         `json:"key"`
@@ -79,7 +79,7 @@ func (r Result) Meaning() string {
 	case Differs:
 		return "the key belongs to another question, or its answer is from somebody whom this call does not name"
 	case Void:
-		return "the answer is void, because its sender was revoked, a backup was restored or its session was deleted; use a new key"
+		return "the answer is void, because a backup was restored or its session was deleted; use a new key"
 	case Expired:
 		return "the question has expired; to ask again, use a new key"
 	case Withdrawn:
@@ -98,7 +98,8 @@ func CheckKey(key string) error {
 
 // Ask creates or finds the question, and returns once it is no longer open, or at once
 // with NoWait. It bears an outage for as long as patience. Once the relay has the question,
-// it also bears one until the expiry. Its errors are those of [Withdraw].
+// it also bears one until the expiry. It waits while the relay holds an answer back.
+// Its errors are those of [Withdraw].
 func Ask(ctx context.Context, link Link, q Question, patience time.Duration) (Result, error) {
 	request := struct {
 		Question
@@ -109,7 +110,7 @@ func Ask(ctx context.Context, link Link, q Question, patience time.Duration) (Re
 	if q.Timeout%time.Millisecond != 0 {
 		request.TimeoutMillis++
 	}
-	c := call{link: link, patience: patience, method: http.MethodPost}
+	c := call{link: link, patience: patience, method: http.MethodPost, waits: !q.NoWait}
 	for quickPolls := 0; ; {
 		request.WaitMillis = c.wait.Milliseconds()
 		var body bytes.Buffer
@@ -121,6 +122,9 @@ func Ask(ctx context.Context, link Link, q Question, patience time.Duration) (Re
 		c.body = body.Bytes()
 		begun := time.Now()
 		result, err := c.do(ctx)
+		if errors.Is(err, errHeld) {
+			continue
+		}
 		if err != nil || result.State != Open || q.NoWait {
 			return result, err
 		}

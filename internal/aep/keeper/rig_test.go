@@ -211,10 +211,13 @@ func read(w *aeptest.Wire) (r response) {
 	return r
 }
 
-// String returns the answer and its sender, or else the state, or else the status.
+// String returns the answer and its sender, or else the state, "held", or the status.
 func (r response) String() string {
 	if r.State == keeper.Answered {
 		return strings.TrimSpace(r.Answer.Option+" "+r.Answer.Text) + " by " + r.By
+	}
+	if r.Status == "503" && strings.HasPrefix(r.Body, "held: ") {
+		return "held"
 	}
 	return cmp.Or(r.State, r.Status)
 }

@@ -22,11 +22,13 @@ const (
 	holdOff = 10 * time.Minute
 	// unknownGrace is how long after an answer a node's access file may still lack its sender.
 	unknownGrace = 2 * time.Minute
+	// held begins the reason why a call must wait for an answer. Clients tell that from an outage by it (R5073).
+	held = "held: "
 )
 
 var (
 	errOwesEvents = errors.New("the question's earlier events are not stored yet")
-	errHeldOff    = errors.New("the question has just been handed over, and somebody whom this call does not list has answered")
+	errHeldOff    = errors.New(held + "the question has just been handed over, and somebody whom this call does not list has answered")
 )
 
 // Round is an earlier round of a question. It has nothing that a person has typed.
@@ -68,7 +70,7 @@ func (k *Keeper) decide(c *call, g *auth.Grant, r *Record, now time.Time) (chang
 	case k.hub.Auth.IsRevoked(*r.Answer.Approver):
 		lacksFile := !k.hub.Auth.HasFile() && r.Answer.By != auth.PlainName
 		if lacksFile || now.Sub(r.Answer.At) < unknownGrace || r.isHeldOff(from, now) {
-			return false, fmt.Errorf("this node does not know the token of %s, who has answered: it was revoked, or the access file is late or missing", r.Answer.By)
+			return false, fmt.Errorf(held+"this node does not know the token of %s, who has answered: it was revoked, or the access file is late or missing", r.Answer.By)
 		}
 		why = aep.ReasonRevoked
 	default:

@@ -89,7 +89,7 @@ func TestARoundsListComesBackOnlyLater(t *testing.T) {
 		n.want("k", "open", from("ada"))
 		n.wantEvents("k", replaced+" "+replaced)
 		n.command("ada", allow(n.card("k")), "accepted")
-		n.want("k", "503", from("bob"))
+		n.want("k", "held", from("bob"))
 		n.want("k", "allow by ada", from("ada"))
 	})
 }
@@ -173,7 +173,7 @@ func TestARoundFollowsARevokedApproverOnlyAtACall(t *testing.T) {
 		n.want("expired", "allow by ada")
 
 		n.load(false, map[string]string{"ada": grants["ada"] + "\ntoken = 't-invited-again'"})
-		n.want("asked", "503")
+		n.want("asked", "held")
 		n.pass(2 * time.Minute)
 		n.want("asked", "open")
 		n.wantEvents("asked", "accepted answered resolved:revoked started requested:revoked")
@@ -205,7 +205,7 @@ func TestARoundNeverFollowsAMissingAccessFile(t *testing.T) {
 		}
 		load(nil, "t-plain")
 		n.pass(time.Hour)
-		n.wantAs("plain", "listed", "503")
+		n.wantAs("plain", "listed", "held")
 		n.wantAs("plain", "plain", "open")
 		load(access, "t-plain")
 		n.wantAs("plain", "listed", "allow by ada")

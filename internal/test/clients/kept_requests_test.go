@@ -105,6 +105,7 @@ func TestAnOutageAfterTheExpiryEndsTheWait(t *testing.T) {
 	forEachClient(t, func(t *testing.T, team *team) {
 		d, _ := team.script(object{"timeout": 500}, scriptedOpen(time.Now()), scriptedReply{http.StatusServiceUnavailable, "away"})
 		d.askKept("k").fails("unreachable")
+		d.askKept("k").fails("unreachable") // at its first request, which is no held answer
 	})
 }
 

@@ -25,6 +25,8 @@ var (
 	allowedByAlice = answer{Allowed: true, Option: "allow", By: "alice"}
 )
 
+func from(names ...string) object { return object{"from": names} }
+
 // askKept begins a question with a key in the session "job".
 func (d *driver) askKept(key string, options ...object) call {
 	d.t.Helper()
@@ -82,7 +84,7 @@ func TestAKeptAnswerIsTakenOnce(t *testing.T) {
 		alice.askKept("once", noWait).fails("pending/pending")
 		team.decide("once", allowOption)
 		alice.askKept("once", object{"prompt": "Something else?"}).fails("refused/differs")
-		alice.askKept("once", object{"from": []string{"carol"}}).fails("refused/differs")
+		alice.askKept("once", from("carol")).fails("refused/differs") // a session keeps its owner
 		alice.askKept("once", noWait, object{"session": "other"}).fails("pending/pending")
 		team.join("bob", nil).askKept("once").fails("unauthorized")
 		alice.askKept("once", noWait).wantAnswer(allowedByAlice)
@@ -105,6 +107,45 @@ func TestAKeptAnswerIsTakenOnce(t *testing.T) {
 		waiting = alice.askKept("not offered", object{"options": []string{"red", "green"}})
 		team.decide("not offered", `{"option":"deny"}`)
 		waiting.fails("cancelled")
+	})
+}
+
+// The list that has just been replaced cannot return, so its worker has to wait.
+//
+// Covers R5029, R5073.
+func TestAKeptQuestionIsHandedOverAndItsAllowHeld(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		current := team.join("alice", nil)
+		current.askKept("k", noWait, from("bob")).fails("pending")
+		first := team.kept("k")
+		current.askKept("k", noWait, from("alice")).fails("pending")
+		poll.Until(t, "the second round", func() bool { return team.kept("k").ID != first.ID })
+		team.decide("k", allowOption)
+
+		g := team.startGateway()
+		outdated := team.joinThrough(g, "alice", object{"timeout": 900}) // less than the relay's Retry-After
+		poll.Until(t, "a call that does not wait has the relay's reason", func() bool {
+			return strings.Contains(outdated.askKept("k", noWait, from("bob")).fails("unreachable").Message, "handed over")
+		})
+		waiting, before := outdated.askKept("k", from("bob")), len(g.arrivals("/questions"))
+		poll.Until(t, "a waiting call asks again", func() bool {
+			requests := len(g.arrivals("/questions"))
+			if _, replied := waiting.peek(); replied { // the machine is too busy for that timeout
+				waiting, before = outdated.askKept("k", from("bob")), requests
+			}
+			return requests >= before+2
+		})
+		current.askKept("k", from("alice")).wantAnswer(allowedByAlice)
+		poll.Until(t, "the waiting call learns of the take", func() bool {
+			l, replied := waiting.peek()
+			if replied && l.Error != nil && l.Error.Kind == "unreachable" { // as above
+				waiting = outdated.askKept("k", from("bob"))
+				return false
+			}
+			return replied
+		})
+		waiting.fails("refused/differs")
 	})
 }
 

@@ -25,7 +25,7 @@ const stateErrors = new Map([
 	["open", ["pending", "nobody has answered yet; ask again later", "pending"]],
 	["taken", ["refused", "another call has taken the answer", "taken"]],
 	["differs", ["refused", "the key belongs to another question, or from lacks its approver; ask under a new key", "differs"]],
-	["void", ["refused", "the question is void, after a revocation, a deletion or a restored backup; ask under a new key", "void"]],
+	["void", ["refused", "the question is void, after a deletion or a restored backup; ask under a new key", "void"]],
 	["expired", ["timeout", "the question has expired", "expired"]],
 	["withdrawn", ["cancelled", "the question was withdrawn", "withdrawn"]],
 ]);
@@ -36,6 +36,7 @@ class KeptCall {
 	#call;
 	#retry;
 	#hasState = false;
+	#waits = false;
 	/** By the wall clock, so that no timer has to run for months. */
 	#expiry = 0;
 
@@ -59,12 +60,19 @@ class KeptCall {
 			if (hasLimit) deadline ??= new Deadline(this.#relay.timeout, () => this.#call.abort(this.#retry.failure()));
 			const sent = build(wait);
 			wait = 0; // a retry must show at once that the relay is back
-			return this.#attempt(path, sent);
+			return this.#attempt(path, sent).catch((error) => {
+				if (this.#waits && error instanceof HTTPError && error.isHeld) { // which is no outage
+					deadline?.clear();
+					deadline = undefined;
+				}
+				throw error;
+			});
 		}).finally(() => deadline?.clear());
 	}
 
 	/** Returns the first reply in which the question is not open. @param {(wait: number) => Sent} build */
 	async outcome(build) {
+		this.#waits = true;
 		let quickPolls = 0;
 		for (;;) {
 			const began = performance.now();

@@ -9,12 +9,19 @@ import { isName } from "./values.mjs";
 
 /** @import * as api from "../client.mjs" */
 /** @import { Relay } from "./relay.mjs" */
+/** @import { Json } from "./values.mjs" */
 
 /** A page has up to 1,000 sessions and 8 MiB (R60). */
 const maxPages = 10;
 
-/** Reads a page of sessions or events, with retries. @param {Relay} relay @param {string} path @param {"sessions" | "events"} member @param {AbortController} call */
-export function readPage(relay, path, member, call) {
+/** Returns the parser of a page of sessions or events. @param {"sessions" | "events"} member */
+export const pageOf = (member) => (/** @type {string} */ text) => {
+	const page = parseMessage(text);
+	return Array.isArray(page?.[member]) && isName(page.cursor) ? page : undefined;
+};
+
+/** Reads a page, with retries. @param {Relay} relay @param {string} path @param {(text: string) => Json | undefined} parsePage @param {AbortController} call */
+export function readPage(relay, path, parsePage, call) {
 	const { signal } = call;
 	const retry = new Retry(relay);
 	const deadline = new Deadline(relay.timeout, () => call.abort(retry.failure()));
@@ -25,8 +32,8 @@ export function readPage(relay, path, member, call) {
 	};
 	return retry.run(signal, async () => {
 		const text = await relay.read(path, await relay.token("token", signal), signal, noteProgress);
-		const page = parseMessage(text);
-		if (!Array.isArray(page?.[member]) || !isName(page.cursor)) throw new Error("the server answers with a page that is not the relay's");
+		const page = parsePage(text);
+		if (!page) throw new Error("the server answers with a page that is not the relay's");
 		relay.hasAnswered = true;
 		return page;
 	}).finally(() => deadline.clear());
@@ -40,7 +47,7 @@ export async function listSessions(relay, { filter, since = "1970-01-01T00:00:00
 	/** @type {api.SessionList} */
 	const list = { sessions: [], cursor: "", incomplete: false };
 	for (let pages = 0; pages < maxPages; pages++) {
-		const page = await readPage(relay, `/sessions?${query}`, "sessions", call);
+		const page = await readPage(relay, `/sessions?${query}`, pageOf("sessions"), call);
 		list.sessions.push(...page.sessions);
 		list.cursor ||= page.cursor;
 		list.incomplete ||= page.incomplete === true || isName(page.outdated);

@@ -15,6 +15,7 @@ const known = {
 	reply: ["id", "join", "attributes"],
 	command: ["question", "id", "attributes", "timeout"],
 	sessions: ["filter", "since", "signal"],
+	approvals: ["state", "since", "askedSince", "askedBefore", "by", "session", "key", "fleet", "signal"],
 	follow: ["filter", "cursor", "last", "fleet", "delay", "showFleet", "compress", "transport", "signal"],
 	add: ["last", "fleet"],
 	remove: ["fleet"],

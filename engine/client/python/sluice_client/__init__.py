@@ -10,6 +10,7 @@ unless the caller names another, and a reader with a lower ceiling gets only
 their metadata.
 """
 
+from ._approvals import Approval, ApprovalList, ApprovalRound
 from ._client import Client, connect
 from ._errors import SluiceError
 from ._follow import Item
@@ -25,6 +26,9 @@ from ._writer import ReplyWriter
 
 __all__ = [
     "Answer",
+    "Approval",
+    "ApprovalList",
+    "ApprovalRound",
     "Client",
     "Command",
     "Field",

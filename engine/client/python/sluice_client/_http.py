@@ -24,6 +24,7 @@ class StatusError(Exception):
         self.target = headers.get("location", "").partition("?")[0][:200]
         self.retry_after = _seconds_until(headers.get("retry-after", ""))
         self.code = string(answer, "error")
+        self.is_held = status == 503 and body.startswith(b"held: ")  # R5029
         self.is_from_relay = _is_from_relay(status, headers, answer)
         super().__init__(f"the relay answered {status} {detail[:500]}".strip())
 

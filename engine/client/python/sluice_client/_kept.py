@@ -48,14 +48,17 @@ _ERRORS = {
     "void": (
         "refused",
         (
-            "the question is void, after a revocation, a deletion or a restored "
-            "backup; ask under a new key"
+            "the question is void, after a deletion or a restored backup; "
+            "ask under a new key"
         ),
         "void",
     ),
     "expired": ("timeout", "the question has expired", "expired"),
     "withdrawn": ("cancelled", "the question was withdrawn", "withdrawn"),
 }
+
+# The reply to a waiting call while the relay holds the answer back, which is no outage.
+_HELD: Event = {"state": "open"}
 
 
 class _NoKey(str):
@@ -225,6 +228,7 @@ class _Call:
         self._target = target
         self._request = request
         self._attempts = Attempts(relay)
+        self._waits = False
 
     async def state(self) -> Event:
         """Returns the relay's reply at once. An outage may last for the timeout."""
@@ -238,14 +242,18 @@ class _Call:
 
         Once the expiry is known, an outage may last until then, and for the timeout.
         """
+        self._waits = True
         reply = await self.state()
         quick_polls = 0
+        expiry = 0.0
         while reply["state"] == "open":
-            if quick_polls >= _MAX_QUICK_POLLS:
+            if reply is _HELD:
+                await self._attempts.pause()
+            elif quick_polls >= _MAX_QUICK_POLLS:
                 await asyncio.sleep(_PACE_SECONDS)
             began = time.monotonic()
-            expiry = _expiry_in(reply)
-            reply = await self._attempt(_POLL_SECONDS)
+            expiry = _expiry_in(reply) or expiry
+            reply = await self._attempt(0 if reply is _HELD else _POLL_SECONDS)
             while not reply and time.time() < expiry:
                 reply = await self._attempt(0)  # shows at once that the relay is back
             reply = reply or await self.state()
@@ -267,6 +275,9 @@ class _Call:
             if not _is_whole(reply):
                 raise ConnectionError("its answer is not the state of a question")
         except Exception as error:
+            if self._waits and isinstance(error, StatusError) and error.is_held:
+                self._attempts.note(error)
+                return _HELD
             await self._attempts.failed(self._interpret(error))
             return {}
         self._relay.has_worked = True

@@ -54,12 +54,16 @@ async def list_sessions(
 
 
 async def await_page(
-    relay: Relay, target: str, listed: str, parse: Callable[[bytes], Event] = decode
+    relay: Relay,
+    target: str,
+    listed: str,
+    parse: Callable[[bytes], Event] = decode,
+    is_whole: Callable[[Event], bool] = lambda page: bool(string(page, "cursor")),
 ) -> Event:
-    """Returns an answer that has a cursor (R841), and a list in the member listed."""
+    """Returns a whole answer with a list in the member listed."""
     attempts = Attempts(relay)
     progress = Progress()
-    reading = _read_page(relay, attempts, progress, target, listed, parse)
+    reading = _read_page(relay, attempts, progress, target, listed, parse, is_whole)
     try:
         return await relay.within(relay.timeout, reading, progress)
     except TimeoutError:
@@ -73,12 +77,13 @@ async def _read_page(
     target: str,
     listed: str,
     parse: Callable[[bytes], Event],
+    is_whole: Callable[[Event], bool],
 ) -> Event:
     while True:
         try:
             async with relay.get(target, "application/json") as body:
                 page = parse(await body.read_all(_MAX_PAGE_BYTES, progress))
-            if not isinstance(page.get(listed), list) or not string(page, "cursor"):
+            if not isinstance(page.get(listed), list) or not is_whole(page):
                 raise ConnectionError(f"its answer is not a list of {listed}")
         except StatusError as error:
             if error.status == 400 and not attempts.is_outage(error):

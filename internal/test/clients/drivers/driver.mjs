@@ -169,6 +169,7 @@ const operations = {
 		const replies = new Replies();
 		return given.flatMap((/** @type {Item} */ item) => replies.add(item));
 	},
+	approvals: ({ select: { asked_since: askedSince, asked_before: askedBefore, ...others } }) => client.approvals({ ...others, ...(askedSince && { askedSince }), ...(askedBefore && { askedBefore }) }),
 	sessions: ({ filter, since }) => client.sessions({ filter, since }),
 	send: ({ event }) => client.send(event),
 	flush: () => client.flush(),

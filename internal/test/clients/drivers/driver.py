@@ -100,6 +100,13 @@ def options(request: Request, *names: str) -> dict[str, Any]:
     return found | (request.get("attributes") or {})
 
 
+def selectors(request: Request) -> dict[str, Any]:
+    found = dict(request["select"])
+    for name in found.keys() & {"since", "asked_since", "asked_before"}:
+        found[name] = datetime.fromisoformat(found[name])
+    return found
+
+
 async def report_badly(error: SluiceError) -> None:
     """Writes a problem. Then the first call fails, and later ones never return."""
     await asyncio.sleep(0)
@@ -328,6 +335,8 @@ class AsyncDriver:
             case "sessions":
                 given = options(request, "filter", "since")
                 return plain(await self.client.sessions(**given))
+            case "approvals":
+                return vars(await self.client.approvals(**selectors(request)))
             case "send":
                 await self.client.send(request["event"])
             case "flush":
@@ -482,6 +491,8 @@ class BlockingDriver:
             case "sessions":
                 given = options(request, "filter", "since")
                 return plain(self.client.sessions(**given))
+            case "approvals":
+                return vars(self.client.approvals(**selectors(request)))
             case "send":
                 self.client.send(request["event"])
             case "flush":

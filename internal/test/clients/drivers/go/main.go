@@ -58,7 +58,14 @@ type request struct {
 	Swallow                 bool
 	Events                  int
 	ByHand                  bool `json:"by_hand"`
-	Usage                   struct {
+	Select                  struct {
+		State                   string
+		Since                   time.Time
+		AskedSince              time.Time `json:"asked_since"`
+		AskedBefore             time.Time `json:"asked_before"`
+		By, Session, Key, Fleet string
+	}
+	Usage struct {
 		Model, Currency string
 		InputTokens     int64 `json:"input_tokens"`
 		OutputTokens    int64 `json:"output_tokens"`
@@ -182,6 +189,8 @@ func (d *driver) do(ctx context.Context, r request) (any, error) {
 		return changed, nil
 	case "sessions":
 		return d.client.Sessions(ctx, client.SessionsOptions{Filter: r.Filter, Since: r.Since})
+	case "approvals":
+		return d.client.Approvals(ctx, client.ApprovalsOptions(r.Select))
 	case "memory":
 		var stats runtime.MemStats
 		runtime.GC()
