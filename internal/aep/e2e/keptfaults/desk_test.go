@@ -15,11 +15,13 @@ import (
 // event is an event or a frame, as far as the tests read it.
 type event struct {
 	ID, Type, Session, Cause string
+	Subject                  string
 	Code, Detail             string // of an error frame
 	Key                      string `json:"sluicekey"`
 	Asker                    string `json:"sluiceasker"`
 	By                       string `json:"sluiceby"`
 	Reason                   string `json:"sluicereason"`
+	IsKept                   bool   `json:"sluicekept"`
 	Data                     json.RawMessage
 }
 

@@ -8,6 +8,8 @@
 //   - KEPTFAULTS-2: an accepted answer is never lost, and a refused one never counts.
 //   - KEPTFAULTS-3: at most one call gets an Allow.
 //   - KEPTFAULTS-4: a question's events tell its outcome, and a repeat has the same bytes.
+//   - KEPTFAULTS-5: a call takes only an Allow for the last round, from somebody whom its own
+//     from lists and whose token is not revoked.
 //
 // A worker is a series of requests with one taker. The races kill workers at seeded
 // moments. Some are processes, which get SIGKILL. The others only lose their connections,

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -126,6 +127,18 @@ func (j *journal) await(key, typ string) (e event, ok bool) {
 	return e, ok
 }
 
+// requests returns the attention.requested of each round so far.
+func (j *journal) requests(key string) []event {
+	return slices.DeleteFunc(j.events(key), func(e event) bool { return e.Type != "attention.requested" })
+}
+
+// card returns the request of a round, counted from 1, or else ends the test.
+func (j *journal) card(key string, round int) event {
+	j.tb.Helper()
+	poll.Until(j.tb, fmt.Sprint("round ", round, " of ", key), func() bool { return len(j.requests(key)) >= round })
+	return j.requests(key)[round-1]
+}
+
 func (j *journal) hasAccepted(key string, o order) bool {
 	_, ok := j.find(key, func(e event) bool { return e.Type == "control.accepted" && e.Cause == o.id })
 	return ok
@@ -172,11 +185,13 @@ func (j *journal) wantStory(key, middle string) {
 // decide sends a command to a node until it is accepted, or else ends the test.
 func (j *journal) decide(n *node, grant, key, choice string) {
 	j.tb.Helper()
-	question, ok := j.await(key, "attention.requested")
-	if !ok {
-		j.tb.FailNow()
-	}
-	o := newOrder(question, choice)
+	j.decideOn(n, grant, j.card(key, 1), choice)
+}
+
+// decideOn is decide for the request of any round. It returns the command.
+func (j *journal) decideOn(n *node, grant string, question event, choice string) order {
+	j.tb.Helper()
+	key, o := question.Key, newOrder(question, choice)
 	verdict := ""
 	if !poll.Within(poll.Patience, func() bool {
 		verdict = n.sendOnce(grant, o)
@@ -184,4 +199,5 @@ func (j *journal) decide(n *node, grant, key, choice string) {
 	}) {
 		j.tb.Fatalf("%s for %s is not accepted: %s", choice, key, verdict)
 	}
+	return o
 }

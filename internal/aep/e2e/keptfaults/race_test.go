@@ -29,13 +29,13 @@ var smallHistory = fmt.Sprint("SLUICE_HISTORY=", logBytes>>20, "MiB")
 func TestRaceOnAFile(t *testing.T) {
 	t.Parallel()
 	r := newRace(t, newFileWorld(t, smallHistory))
-	r.run(r.killRelay, r.killRelay, r.killAllRelays, r.trim, r.addNode)
+	r.run(r.killRelay, r.killRelay, r.killAllRelays, r.trim, r.addNode, r.revoke)
 }
 
 func TestRaceInACluster(t *testing.T) {
 	t.Parallel()
 	r := newRace(t, newClusterWorld(t, 3, smallHistory))
-	faults := []func(){r.killRelay, r.killAllRelays, r.trim, r.addNode, func() { r.killLeader(recordStream) }}
+	faults := []func(){r.killRelay, r.killAllRelays, r.trim, r.addNode, r.revoke, func() { r.killLeader(recordStream) }}
 	if slow.On() { // each election takes seconds
 		faults = append(faults, func() { r.killLeader(logStream) })
 	}
@@ -48,13 +48,23 @@ type race struct {
 	*journal
 	t        *testing.T
 	random   *rand.Rand // owned by the test's goroutine
-	contests []*contest
+	contests []story
+	leaver   *leaver // whom the next revocation removes
+}
+
+// story is what happens to one key.
+type story interface {
+	run(life context.Context, workers *sync.WaitGroup)
+	settle()
+	check() (outcome string)
 }
 
 func newRace(t *testing.T, w *world) *race {
+	first := &leaver{name: "leaver"}
+	employ(t, w.access, first.name)
 	w.join(current)
 	w.join(current, tightLimit)
-	return &race{journal: w.startJournal(), t: t, random: seeds.Rand(t)}
+	return &race{journal: w.startJournal(), t: t, random: seeds.Rand(t), leaver: first}
 }
 
 func (r *race) run(faults ...func()) {
@@ -86,8 +96,13 @@ func (r *race) round(fault func()) {
 		defer workers.Wait()
 		defer killWorkers()
 		defer people.Wait()
-		for range roundKeys {
-			c := newContest(r.journal, fmt.Sprint("key-", len(r.contests)), r.random)
+		for i := range roundKeys {
+			var c story
+			if key := fmt.Sprint("key-", len(r.contests)); i%3 == 0 {
+				c = newHandover(r.journal, key, r.leaver, r.random)
+			} else {
+				c = newContest(r.journal, key, r.random)
+			}
 			r.contests = append(r.contests, c)
 			people.Go(func() { c.run(life, &workers) })
 		}
@@ -124,6 +139,14 @@ func (r *race) addNode() {
 	} else {
 		r.join(current, tightLimit)
 	}
+}
+
+// revoke replaces the approver who is about to leave. Her Allows of all earlier rounds may still wait.
+func (r *race) revoke() {
+	next := &leaver{name: fmt.Sprint("leaver", len(r.contests))}
+	employ(r.t, r.access, next.name, r.allNodes()...)
+	r.leaver.isGone.Store(true)
+	r.leaver = next
 }
 
 func (r *race) killLeader(stream string) {

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/client/kept"
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
@@ -28,6 +29,7 @@ type call struct {
 	token         string // the default is the worker's
 	timeout, wait time.Duration
 	repeatable    bool
+	from          []string
 }
 
 func newCall(key string) call { return call{key: key, taker: rand.Text(), timeout: 24 * time.Hour} }
@@ -36,6 +38,12 @@ func newCall(key string) call { return call{key: key, taker: rand.Text(), timeou
 func (c call) again() call {
 	c.taker = rand.Text()
 	return c
+}
+
+// naming returns another call, which lets these grants answer.
+func (c call) naming(grants ...string) call {
+	c.from = grants
+	return c.again()
 }
 
 type object = map[string]any
@@ -49,7 +57,7 @@ func encode(o object) []byte {
 }
 
 func (c call) body() []byte {
-	return encode(object{
+	body := object{
 		"session": askingSession, "key": c.key, "agent": "refunds", "capture": "full",
 		"taker": c.taker, "repeatable": c.repeatable,
 		"timeout_ms": c.timeout.Milliseconds(), "wait_ms": c.wait.Milliseconds(),
@@ -57,7 +65,11 @@ func (c call) body() []byte {
 			"kind": "permission", "prompt": cmp.Or(c.prompt, "Refund "+c.key+"?"),
 			"options": []object{{"id": "allow", "label": "Allow"}, {"id": "deny", "label": "Deny"}},
 		},
-	})
+	}
+	if c.from != nil {
+		body["from"] = c.from
+	}
+	return encode(body)
 }
 
 // reply is the relay's answer to a call or a withdrawal.
@@ -93,6 +105,12 @@ func statusOf(err error) int {
 	return 0
 }
 
+// isHeld reports whether the relay holds an answer back, which can last for minutes.
+func isHeld(err error) bool {
+	e, ok := errors.AsType[*statusError](err)
+	return ok && kept.IsHeld(e.status, []byte(e.text))
+}
+
 // open sends a request once. The caller closes the body.
 func (n *node) open(ctx context.Context, token, method, target string, body []byte) (io.ReadCloser, error) {
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+n.addr+target, bytes.NewReader(body))
@@ -124,7 +142,7 @@ func (n *node) do(ctx context.Context, token, method, target string, body []byte
 	return io.ReadAll(response)
 }
 
-// retry sends a request until it succeeds or fails for good, as the clients do.
+// retry sends a request until it succeeds or fails for good, as the clients do, or is held.
 func retry(ctx context.Context, choose func() *node, token, method, target string, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, poll.Patience)
 	defer cancel()
@@ -132,7 +150,7 @@ func retry(ctx context.Context, choose func() *node, token, method, target strin
 		text, err := choose().do(ctx, token, method, target, body)
 		status := statusOf(err)
 		mayPass := status == 0 || status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
-		if err == nil || !mayPass || !sleep(ctx, retryPause) {
+		if err == nil || !mayPass || isHeld(err) || !sleep(ctx, retryPause) {
 			return text, err
 		}
 	}
@@ -149,6 +167,9 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 func parseReply(text []byte, err error) (r reply, _ error) {
+	if isHeld(err) {
+		return reply{State: "held"}, nil
+	}
 	if err != nil {
 		return r, err
 	}

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/testrig/natstest"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -48,12 +50,34 @@ var rights = map[string]string{
 func tokenOf(grant string) string { return grant + "-0123456789abcdef0123456789abcdef" }
 
 // accessFile returns the setting for an access file with all grants, and more tables.
-func accessFile(tb testing.TB, more string) string {
+func accessFile(tb testing.TB, more string) string { return testrelay.Access(tb, accessText(more)) }
+
+func accessText(more string) string {
 	var text strings.Builder
 	for name, may := range rights {
-		fmt.Fprintf(&text, "[[grant]]\nname = %q\nfleet = 'blue'\ntoken = %q\nmay = [%s]\n", name, tokenOf(name), may)
+		text.WriteString(grantTable(name, may))
 	}
-	return testrelay.Access(tb, text.String()+more)
+	return text.String() + more
+}
+
+func grantTable(name, may string) string {
+	return fmt.Sprintf("[[grant]]\nname = %q\nfleet = 'blue'\ntoken = %q\nmay = [%s]\n", name, tokenOf(name), may)
+}
+
+// employ makes an approver the only further grant in the access file of a setting, and waits
+// until the nodes have read that.
+func employ(tb testing.TB, setting, approver string, nodes ...*node) {
+	tb.Helper()
+	_, path, _ := strings.Cut(setting, "=")
+	must(tb, os.WriteFile(path+".new", []byte(accessText(grantTable(approver, rights["ada"]))), 0o600))
+	must(tb, os.Rename(path+".new", path))
+	for _, n := range nodes {
+		must(tb, n.relay.Signal(syscall.SIGHUP))
+		poll.Until(tb, n.addr+" knows "+approver, func() bool {
+			_, err := n.do(tb.Context(), tokenOf(approver), "GET", "/questions?limit=1", nil)
+			return err == nil
+		})
+	}
 }
 
 func must(tb testing.TB, err error) {
@@ -68,6 +92,7 @@ type world struct {
 	// Immutable after construction.
 	tb       testing.TB
 	settings []string
+	access   string            // the setting for the access file
 	dir      string            // of history.db; "" in a cluster
 	nats     *natstest.Cluster // nil with a file
 	http     *http.Client
@@ -103,10 +128,11 @@ func newClusterWorld(tb testing.TB, servers int, settings ...string) *world {
 }
 
 func newWorld(tb testing.TB, settings []string) *world {
-	defaults := []string{accessFile(tb, ""), "SLUICE_SURFACES=aep", "SLUICE_ADMIN=off", "SLUICE_HISTORY=1GiB"}
+	access := accessFile(tb, "")
+	defaults := []string{access, "SLUICE_SURFACES=aep", "SLUICE_ADMIN=off", "SLUICE_HISTORY=1GiB"}
 	transport := &http.Transport{MaxIdleConnsPerHost: 256}
 	tb.Cleanup(transport.CloseIdleConnections)
-	return &world{tb: tb, settings: append(defaults, settings...), http: &http.Client{Transport: transport}}
+	return &world{tb: tb, access: access, settings: append(defaults, settings...), http: &http.Client{Transport: transport}}
 }
 
 // join starts one more node.
