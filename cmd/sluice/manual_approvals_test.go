@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/testrig/manual"
+	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 )
 
 const (
@@ -91,6 +92,55 @@ func TestManualApprovals(t *testing.T) {
 	answer("order-9", "deny")
 	r.RunScript(strings.TrimSpace(example("Wake a worker", "sh").Text) + " --since all --no-follow")
 	r.Await("webhook order-9 denied", webhook)
+}
+
+// approverInPage signs in, answers two questions, and tries to ask and withdraw with a token that
+// may. The web server logs what it has seen.
+const approverInPage = `<script>
+window.prompt = () => "ada";
+window.alert = (text) => fetch("/?alert=" + text);
+const until = async (find) => { while (!find()) await new Promise((done) => setTimeout(done, 20)); return find(); };
+const lineOf = (key) => [...document.querySelectorAll("p")].find((line) => line.textContent.startsWith(key));
+(async () => {
+	for (const [key, button] of [["order-1", 0], ["order-2", 1]]) {
+		(await until(() => lineOf(key))).querySelectorAll("button")[button].click();
+		await until(() => lineOf(key).textContent.endsWith("accepted"));
+	}
+	const url = "http://127.0.0.1:8787/questions";
+	const headers = { Authorization: "Bearer worker" };
+	const body = JSON.stringify({ session: "refunds", key: "forged", agent: "a", taker: "t", data: { kind: "permission", prompt: "?" } });
+	const statuses = [];
+	for (const [query, request] of [
+		["", { headers }], ["", { method: "POST", headers, body }],
+		["?session=refunds&key=order-3", { method: "DELETE", headers }],
+	]) statuses.push(await fetch(url + query, request).then(({ ok }) => ok, () => false));
+	const lines = [...document.querySelectorAll("p")].map((line) => line.textContent.replace(/\W+/g, "_"));
+	await fetch("/?" + [...lines, ...statuses].join() + ";");
+})();
+</script>`
+
+func TestManualClientsApprovalPage(t *testing.T) {
+	nodetest.Chromium(t)
+	page := manual.ExampleUnder(t, "approvals.md", "A page of your own", "html").Text
+	r := manual.NewRunner(t, "AEP_TOKEN=worker")
+	r.Save("access.toml", approvalsAccess)
+	r.Serve(approvalsServe)
+	ask := manual.Example{Language: "js", Text: `import { connect } from "@sluice-relay/client";
+		await using sluice = connect();
+		const session = sluice.session("refunds");
+		for (const key of ["order-0", "order-1", "order-2", "order-3"]) {
+			console.log(key, await session.ask("<b>Pay?", { key, wait: false }).then(({ option }) => option, ({ reason }) => reason));
+			if (key === "order-0") await session.withdraw(key);
+		}
+		console.log((await sluice.approvals()).approvals.length, "records");`}
+	r.Run(ask)
+	r.Save("index.html", page+approverInPage)
+	r.Start(manual.ExampleUnder(t, "reading.md", "In a browser", "sh"))
+	nodetest.OpenPage(t, r.Rewrite("http://shop.example:8000/"))
+	r.Await(";", r.Last)
+	r.Await("order_3_b_Pay_open_allowdeny\norder_2_b_Pay_deny_accepted\norder_1_b_Pay_allow_accepted\norder_0_b_Pay_withdrawn\n,true,false,false;", r.Last)
+	r.Run(ask)
+	r.Await("order-1 allow\norder-2 deny\norder-3 pending\n4 records", r.Last)
 }
 
 func TestTheReadmesApprovalOutlivesItsWorker(t *testing.T) {
