@@ -180,7 +180,7 @@ var approvalTrials = []trial{
 			{"new names on a card", "«row.renamed?.includes(event.id)»", "false"},
 			{"only Deny on a card", "«answer.option !== denialOf(shown).id»", "false"},
 			{"conflict that the agent reports", "«attempts.some(({ differs }) => differs)»", "false"},
-			{"card without a text", "«!shown.data»", "false"},
+			{"card without a text", "if («!shown.data»)", "false"},
 			{"ceiling that the board states", "«question.ceiling»", "undefined"},
 		},
 	}},
