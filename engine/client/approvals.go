@@ -73,7 +73,7 @@ type approvalsPage struct {
 }
 
 func (p approvalsPage) check() error {
-	if p.Questions == nil || p.More && p.Next == "" {
+	if p.Questions == nil || (p.More && p.Next == "") {
 		return errors.New("its answer is not a list of questions")
 	}
 	return nil
