@@ -149,9 +149,12 @@ export async function sessionPage(page, pace, filter) {
 
 /** Reads a page of the records of kept questions, and refuses one for which a selector was ignored (R5050). @param {Record<string, string>} query */
 export async function questionPage(query) {
-	const page = await get(`questions?${new URLSearchParams(query)}`, ({ questions }) => Array.isArray(questions));
+	const tooOld = new Temporary("a node of the relay must be upgraded"); // another may answer the next time
+	const page = await get(`questions?${new URLSearchParams(query)}`, ({ questions }) => Array.isArray(questions)).catch((error) => {
+		throw text(error.cause).includes("has no effect here") ? tooOld : error; // R4801
+	});
 	const isIgnored = (/** @type {string} */ name) => name in query && !list(page.selected).includes(name);
-	if (selectors.some(isIgnored)) throw new Temporary("a node of the relay must be upgraded"); // another may answer the next time
+	if (selectors.some(isIgnored)) throw tooOld;
 	return /** @type {{questions: Approval[], next?: string, unreadable?: number}} */ (page);
 }
 

@@ -15,7 +15,7 @@ import { count, excerpt, fleetName, joined, number } from "./words.mjs";
 /** @import {Approval, Listing} from "./records.mjs" */
 /** @import {Place} from "./wire.mjs" */
 
-const step = 100;
+const step = 50;
 const day = 86_400_000;
 // Even "any time" sends a selector, by which an older node is recognised.
 const beginning = Date.UTC(2000, 0);

@@ -235,6 +235,7 @@ func TestBoard(t *testing.T) {
 	run("anApproverSeesAllHerAnswers", access, "SLUICE_HISTORY=64MiB")   // R5081
 	run("keptQuestionsAreListed", access, plain, "SLUICE_HISTORY=64MiB") // R5051
 	run("anOlderNodeGivesNoList", access, "SLUICE_HISTORY=64MiB")        // R5050
+	run("noHistoryMeansNoList", access)
 
 	run("anAmountIsCorrected", access, "SLUICE_HISTORY=64MiB") // R1753, R5090, R5092
 	run("aNumberIsSentAsItWasMeant", access)                   // R5092

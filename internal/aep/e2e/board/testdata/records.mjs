@@ -52,9 +52,9 @@ export async function anApproverSeesAllHerAnswers() {
 
 	await page.getByRole("link", { name: "All kept questions of this session" }).tap();
 	await awaitText(page.locator("#records-count"), "300 questions");
-	assert.equal(await page.locator(".record").count(), 100);
+	assert.equal(await page.locator(".record").count(), 50);
 	await button(page, "Show more").tap();
-	assert.equal(await page.locator(".record").count(), 200);
+	assert.equal(await page.locator(".record").count(), 100);
 	await page.getByLabel("Whose").selectOption("My answers");
 	await awaitText(page.locator("#records-count"), /^40 questions/);
 	const seen = await page.locator(".record:visible").evaluateAll((all) => all.map((one) => [".key", ".text", ".became"].map((part) => one.querySelector(part)?.textContent)));
@@ -140,14 +140,23 @@ export async function keptQuestionsAreListed() {
 export async function anOlderNodeGivesNoList() {
 	await ask("a");
 	const page = await openBoard();
-	// 1.13 ignores the selectors, and does not say so.
+	// 1.13 refuses a session. It ignores the other selectors, and does not say so.
 	await page.route(/\/questions\?/, async (route) => {
+		if (route.request().url().includes("session=")) return route.fulfill({ status: 400, body: 'the query parameter "session" has no effect here' });
 		const { questions } = await (await fetch(`${relay}/questions`, { headers })).json();
 		await route.fulfill({ json: { questions, more: false } });
 	});
-	await page.goto(`${relay}/#kept`);
-	await awaitText(page, "a node of the relay must be upgraded");
-	assert.equal(await page.locator(".record").count(), 0);
+	for (const address of ["kept=refunds", "kept"]) {
+		await page.goto(`${relay}/#${address}`);
+		await page.reload();
+		await awaitText(page, "a node of the relay must be upgraded");
+		assert.equal(await page.locator(".record").count(), 0);
+	}
 	await page.unrouteAll({ behavior: "wait" });
 	await awaitKeys(page, ["a"]);
+}
+
+export async function noHistoryMeansNoList() {
+	const page = await openBoard("token=secret-blue&kept");
+	await awaitText(page, /The list could not be read: .*SLUICE_HISTORY/);
 }

@@ -35,7 +35,7 @@ export async function openTab(fragment, profile) {
 	});
 	page.on("console", (message) => {
 		// Chromium logs policy violations as errors, and also the refusals that scenarios cause.
-		const refusal = /^WebSocket connection|status of 40[13]|net::ERR_/.test(message.text()) || message.location().url.startsWith(`${relay}/usage?`);
+		const refusal = /^WebSocket connection|status of 40[13]|net::ERR_/.test(message.text()) || ["usage", "questions"].some((path) => message.location().url.startsWith(`${relay}/${path}?`));
 		if (message.type() === "error" && !refusal) problems.push(`${message.text()} at ${message.location().url}`);
 	});
 	await page.addInitScript(() => {
