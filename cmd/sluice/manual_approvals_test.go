@@ -111,7 +111,7 @@ const lineOf = (key) => [...document.querySelectorAll("p")].find((line) => line.
 	const body = JSON.stringify({ session: "refunds", key: "forged", agent: "a", taker: "t", data: { kind: "permission", prompt: "?" } });
 	const statuses = [];
 	for (const [query, request] of [
-		["", { headers }], ["", { method: "POST", headers, body }],
+		["", { headers }], ["", { method: "POST", headers, body }], ["?access_token=worker", { method: "POST", body }],
 		["?session=refunds&key=order-3", { method: "DELETE", headers }],
 	]) statuses.push(await fetch(url + query, request).then(({ ok }) => ok, () => false));
 	const lines = [...document.querySelectorAll("p")].map((line) => line.textContent.replace(/\W+/g, "_"));
@@ -138,7 +138,7 @@ func TestManualClientsApprovalPage(t *testing.T) {
 	r.Start(manual.ExampleUnder(t, "reading.md", "In a browser", "sh"))
 	nodetest.OpenPage(t, r.Rewrite("http://shop.example:8000/"))
 	r.Await(";", r.Last)
-	r.Await("order_3_b_Pay_open_allowdeny\norder_2_b_Pay_deny_accepted\norder_1_b_Pay_allow_accepted\norder_0_b_Pay_withdrawn\n,true,false,false;", r.Last)
+	r.Await("order_3_b_Pay_open_allowdeny\norder_2_b_Pay_deny_accepted\norder_1_b_Pay_allow_accepted\norder_0_b_Pay_withdrawn\n,true,false,false,false;", r.Last)
 	r.Run(ask)
 	r.Await("order-1 allow\norder-2 deny\norder-3 pending\n4 records", r.Last)
 }

@@ -33,6 +33,10 @@ type questionBody struct {
 
 // postQuestion implements POST /questions (R5010). Loop only.
 func (s *Surface) postQuestion(x *serve.Exchange, g *auth.Grant) {
+	if x.Head.Header("Origin") != nil && x.Head.Header("Authorization") == nil { // so a page has needed no preflight
+		respond(x, 403, textCORSFields, []byte("a page of another origin may only list kept questions; other callers send their token in Authorization\n"))
+		return
+	}
 	if f := s.askingFleet(x, g); f != nil {
 		x.ReadBody(&questionBody{s: s, grant: g, fleet: f, account: x.ChargeTo(f.Name)})
 	}
