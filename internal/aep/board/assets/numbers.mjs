@@ -15,7 +15,7 @@ export function readNumber(typed, { initial, min, max }) {
 	const value = Number(text.replace(",", "."));
 	if (text !== initial) {
 		if (!/^[+-]?(\d+([.,]\d*)?|[.,]\d+)$/.test(text)) return { fault: "Type a number such as 1200, 8.50 or 8,50, without a unit or thousands separators." };
-		if (/^[+-]?[1-9]\d{0,2}[.,]\d{3}$/.test(text)) return { fault: `${text} can be read in two ways. Type ${text.replace(/[.,]/, "")} if you mean thousands, or ${text}0 if you mean decimals.` };
+		if (/^[+-]?0*[1-9]\d{0,2}[.,]\d{3}$/.test(text)) return { fault: `${text} can be read in two ways. Type ${text.replace(/[.,]/, "")} if you mean thousands, or ${text}0 if you mean decimals.` };
 		if (significant(text) !== significant(value.toExponential().split("e")[0])) return { fault: tooLong };
 	}
 	if (Math.abs(value) > Number.MAX_SAFE_INTEGER) return { fault: tooLong };
