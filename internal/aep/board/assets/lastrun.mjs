@@ -17,6 +17,7 @@ import { capital, causeOf, reasonWords, replyOf, replyTypes } from "./words.mjs"
  * @property {string} [reply] the reply, or the cause of the failure or the stop
  * @property {string} [by] "by NAME", if a teammate has stopped or paused it
  * @property {string} [time] of a pause, or of the stop of `sluice ask`
+ * @property {string} [key] of the kept question that was stopped
  * @property {"withheld" | "empty" | "gone" | "unread"} [lack] why there is none
  */
 
@@ -85,7 +86,7 @@ export function stopOf(row) {
 /** Reads who has stopped a kept question, and when. A worker's withdrawal names nobody. @param {Row} row @returns {Promise<Account>} */
 async function readWithdrawal(row) {
 	const { events: [end] } = await sessionEvents(row, { filter: JSON.stringify({ type: "attention.resolved" }), last: "1", fresh: "1" });
-	return end?.sluicereason === "withdrawn" ? { by: teammateOf(row, end), time: end.time, reply: `Key: ${text(end.sluicekey)}` } : {};
+	return end?.sluicereason === "withdrawn" ? { by: teammateOf(row, end), time: end.time, key: text(end.sluicekey) } : {};
 }
 
 /** Reads who has last brought a session into a phase, and when. @param {Row} row @param {string} subject @returns {Promise<Account>} */

@@ -7,7 +7,7 @@ import { paintNow } from "./paint.mjs";
 import { maxRecords, newListing, readOn } from "./records.mjs";
 import { answerOf, isLive, outcomeOf, roundsOf, timeOf, timesOf } from "./recordwords.mjs";
 import { spelledOut } from "./reveal.mjs";
-import { isForOthers, now, relay, rows } from "./rows.mjs";
+import { now, relay } from "./rows.mjs";
 import { keyOf, placeKey } from "./wire.mjs";
 import { askToWithdraw } from "./withdraw.mjs";
 import { count, excerpt, fleetName, joined, number } from "./words.mjs";
@@ -114,7 +114,7 @@ function showRecord(entry, approval) {
 	const { session, key, prompt = "", question_session: own } = approval;
 	const fleet = approval.fleet === "default" ? undefined : approval.fleet;
 	const withdraw = find(".withdraw", entry);
-	withdraw.hidden = !isLive(approval) || !relay.mayControl || isForOthers(rows.get(placeKey({ session: own, fleet })));
+	withdraw.hidden = !isLive(approval) || !relay.mayControl;
 	withdraw.toggleAttribute("disabled", !relay.live);
 	if (drawn.get(entry) === approval) return;
 	drawn.set(entry, approval);

@@ -165,7 +165,7 @@ function showRun(card, run, current) {
 		card.dataset.run = row.session;
 		card.classList.toggle("failed", outcome === "Failed");
 		card.classList.toggle("interrupted", !!account.by);
-		setText(find(".by", card), account.by ? `${outcome} ${account.by}.` : "");
+		setText(find(".by", card), account.by ? `${outcome} ${account.by}.${account.key ? ` Key: ${account.key}` : ""}` : "");
 		find(".clear", card).hidden = isHeld(row);
 		find("h4 a", card).setAttribute("href", addressOf(row));
 		showReply(find(".said", card), account.reply ?? "");

@@ -10,7 +10,7 @@ import { keptOf } from "./kept.mjs";
 import { paintNow } from "./paint.mjs";
 import { guardPresses } from "./pressguard.mjs";
 import { awaitsOthers, questions } from "./questions.mjs";
-import { codingTools, isForOthers, relay } from "./rows.mjs";
+import { ceiling, codingTools, isForOthers, relay } from "./rows.mjs";
 import { isKept, placeKey, remember } from "./wire.mjs";
 import { withdraw } from "./withdraw.mjs";
 import { count, number } from "./words.mjs";
@@ -80,7 +80,9 @@ function stakesOf(kept) {
 		const n = kept.filter(test).length;
 		return n > 0 ? ` ${number(n)} ${n === 1 ? "is" : "are"} ${words}.` : "";
 	};
-	return part((row) => theirs.has(placeKey(row)), "for other people") + part((row) => !row.open_questions, "already allowed");
+	// Under that ceiling, a question has no names, and an answered one has no asking session.
+	const doubt = ceiling === "none" ? " Your token’s capture ceiling (none) hides who is asked, and may hide Allows, which then stay." : "";
+	return part((row) => theirs.has(placeKey(row)), "for other people") + part((row) => !row.open_questions, "already allowed") + doubt;
 }
 
 /** Asks whether to end more than a run (R5082). @param {NonNullable<typeof asking>} asked @param {Row[]} kept */

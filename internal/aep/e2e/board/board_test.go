@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/natstest"
 	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
@@ -136,6 +137,13 @@ func TestBoard(t *testing.T) {
 					unlock = testrelay.LockDatabase(t, filepath.Join(data, historystore.FileName))
 				case "unlock":
 					unlock()
+				case "restore":
+					path, backup := filepath.Join(data, historystore.FileName), filepath.Join(t.TempDir(), "backup.db")
+					fixture.NoError(t, historystore.Backup(t.Context(), path, backup))
+					relay.Kill()
+					_, err := historystore.Restore(t.Context(), backup, path)
+					fixture.NoError(t, err)
+					fallthrough
 				case "start":
 					relay = testrelay.SpawnKilled(t, settings...)
 				case "stop NATS":
@@ -225,6 +233,8 @@ func TestBoard(t *testing.T) {
 	run("aKeptQuestionStandsForItsSession", access, plain, "SLUICE_HISTORY=64MiB")            // R5080, R5081, R5083
 	run("stopWithdrawsKeptQuestions", access, "SLUICE_HISTORY=64MiB")                         // R5082, R5083
 	run("anUntakenAllowExpires", access, "SLUICE_HISTORY=64MiB")                              // R5083
+	run("aRestoreVoidsAnAllow", access, "SLUICE_HISTORY=64MiB")                               // R5083
+	run("stopEndsARunWithItsQuestion", access, "SLUICE_HISTORY=64MiB")                        // R5082
 	run("stopWithdrawsAsManyAsItSays", access, "SLUICE_HISTORY=64MiB")                        // R4382, R5082
 	run("aCardOrAnEntryWithdrawsItsQuestion", access, "SLUICE_HISTORY=64MiB")                 // R5082, R5083
 	run("aStoppedAskWithAKeyIsInTheInbox", testrelay.Access(t, team), "SLUICE_HISTORY=64MiB") // R2870

@@ -1,15 +1,9 @@
 // Scenarios for questions with fields and labels, which the JavaScript client asks.
 import assert from "node:assert/strict";
-import { relay } from "./setup.mjs";
+import { connectClient } from "./client.mjs";
 import { awaitText, button, checkAccessible, openBoard, press } from "./tab.mjs";
 
 /** @import {Locator, Page} from "./tab.mjs" */
-
-async function connectClient() {
-	const source = await (await fetch(`${relay}/client.mjs`)).text();
-	const client = await import(`data:text/javascript,${encodeURIComponent(source)}`);
-	return client.connect({ url: relay, token: "secret-blue", agent: "refunds" });
-}
 
 /** @param {Page} page @param {string} prompt */
 const cardOf = (page, prompt) => page.locator(".question:visible", { hasText: prompt });

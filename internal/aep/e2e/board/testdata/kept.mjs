@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import { connect } from "./agent.mjs";
+import { connectClient } from "./client.mjs";
 import { relay, tell, until } from "./setup.mjs";
 import { awaitText, button, card, checkAccessible, openBoard, press, row } from "./tab.mjs";
 
@@ -160,6 +161,39 @@ export async function anUntakenAllowExpires() {
 	assert.fail("no Allow has come in time");
 }
 
+export async function aRestoreVoidsAnAllow() {
+	const { session } = await ask("job-1", "a");
+	await ask("job-1", "b");
+	const page = await openBoard("token=secret-blue&session=job-1");
+	const list = await openBoard("token=secret-wall&kept");
+	await press(button(cardOf(page, "a"), "Allow"));
+	await awaitText(entryOf(page, "a"), "Allowed by blue. No worker has taken the answer yet");
+	await awaitText(list, "Allowed by blue, not taken yet");
+	tell("restore");
+	const words = "Voided before a worker took the answer (Allowed by blue)";
+	await awaitUnused(page, words);
+	await awaitText(entryOf(page, "b"), "Voided without an answer");
+	await awaitText(list, words);
+	assert.equal((await ask("job-1", "a")).state, "void");
+	await awaitUnused(await openBoard(`token=secret-blind&session=${session}`), "Voided before a worker took the answer (Answered by blue)");
+}
+
+export async function stopEndsARunWithItsQuestion() {
+	const sluice = await connectClient();
+	await ask("job-1", "other", { from: ["guest"] });
+	const work = (/** @type {{ask: Function}} */ run) => run.ask("Refund own?", { key: "own" });
+	const ending = sluice.session("job-1").run("Refund it.", work).catch((/** @type {{kind: string}} */ { kind }) => kind);
+	const page = await openBoard("token=secret-blue&session=job-1");
+	await cardOf(page, "own").waitFor();
+	await press(button(page, "Stop"));
+	assert.equal(await ending, "cancelled");
+	await awaitText(entryOf(page, "own"), "Withdrawn without an answer");
+	await awaitText(page.locator("#ending"), "Also withdraw this session’s 1 kept question? 1 is for other people.");
+	await press(button(page, "Keep"));
+	assert.equal((await ask("job-1", "other", { from: ["guest"] })).state, "open");
+	await sluice.close();
+}
+
 export async function stopWithdrawsAsManyAsItSays() {
 	const keys = Array.from({ length: 270 }, (_, i) => `k${i}`);
 	await Promise.all(keys.map((key, i) => ask("job-1", key, { from: [i < 7 ? "guest" : "blue"] })));
@@ -212,18 +246,21 @@ export async function aCardOrAnEntryWithdrawsItsQuestion() {
 
 export async function aStoppedAskWithAKeyIsInTheInbox() {
 	const own = { token: "secret-alice-adapter", agent: "ask" };
-	for (const key of ["stopped", "denied", "mine"]) await ask(`ask-${key}`, key, own);
+	for (const key of ["denied", "mine"]) await ask(`ask-${key}`, key, own);
+	await ask("ask-stopped", "a `b` **c**", own);
 	const alice = await openBoard("token=secret-alice");
 	await press(button(cardOf(alice, "denied"), "Deny"));
 	await press(button(cardOf(alice, "mine"), "Withdraw…"));
 	await press(button(alice, "Withdraw"));
 	await awaitText(row(alice, "ask-mine"), "Ended");
-	const bob = await openBoard("token=secret-bob&session=ask-stopped");
+	const bob = await openBoard("token=secret-bob&kept=ask-stopped");
+	await button(bob, "Withdraw").waitFor(); // as on a card, whoever owns it
+	await bob.goto(`${relay}/#session=ask-stopped`);
 	await press(button(bob, "Stop"));
 	await press(button(bob, "Withdraw"));
 	const entry = alice.locator(`[data-run="ask-stopped"]`);
 	await awaitText(entry, "Stopped by bob.");
-	await awaitText(entry, "Key: stopped");
+	await awaitText(entry, "Key: a `b` **c**");
 	assert.equal(await alice.locator("[data-run]").count(), 1);
 	await press(button(entry, "Clear"));
 	await entry.waitFor({ state: "detached" });
@@ -336,9 +373,13 @@ export async function aLowCeilingOnlyDeniesKeptQuestions() {
 	await awaitText(entryOf(page, "c"), "Allowed by guest");
 
 	await ask("job-2", "d");
-	const sealed = (await openBoard("token=secret-sealed")).locator(".question:visible");
+	const sealedPage = await openBoard("token=secret-sealed&session=job-2");
+	const sealed = sealedPage.locator(".question:visible");
 	await awaitText(sealed, "capture ceiling (none) hides the text");
 	assert.doesNotMatch(await sealed.innerText(), /terminal|window/);
+	await press(button(sealedPage, "Stop"));
+	await awaitText(sealedPage.locator("#ending"), "Withdraw 1 kept question? Your token’s capture ceiling (none) hides who is asked");
+	await press(button(sealedPage, "Cancel"));
 	await press(button(sealed, "Deny"));
 	await until(async () => (await ask("job-2", "d")).state === "answered");
 }
