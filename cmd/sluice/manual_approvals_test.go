@@ -130,15 +130,21 @@ func TestManualClientsApprovalPage(t *testing.T) {
 		const session = sluice.session("refunds");
 		for (const key of ["order-0", "order-1", "order-2", "order-3"]) {
 			console.log(key, await session.ask("<b>Pay?", { key, wait: false }).then(({ option }) => option, ({ reason }) => reason));
-			if (key === "order-0") await session.withdraw(key);
 		}
+		await using ada = connect({ token: "ada" });
+		for (const { question_session: own } of (await ada.approvals({ key: "order-0", state: "open" })).approvals) {
+			let question;
+			while (!question) question = (await ada.sessions({ filter: { session: own } })).sessions[0]?.questions?.[0];
+			await ada.command(own, "control.attention.respond", { answer: { option: "allow" } }, { question });
+		}
+		await session.withdraw("order-0");
 		console.log((await sluice.approvals()).approvals.length, "records");`}
 	r.Run(ask)
 	r.Save("index.html", page+approverInPage)
 	r.Start(manual.ExampleUnder(t, "reading.md", "In a browser", "sh"))
 	nodetest.OpenPage(t, r.Rewrite("http://shop.example:8000/"))
 	r.Await(";", r.Last)
-	r.Await("order_3_b_Pay_open_allowdeny\norder_2_b_Pay_deny_accepted\norder_1_b_Pay_allow_accepted\norder_0_b_Pay_withdrawn\n,true,false,false,false;", r.Last)
+	r.Await("order_0_b_Pay_withdrawn_answered_by_ada\norder_3_b_Pay_open_allowdeny\norder_2_b_Pay_deny_accepted\norder_1_b_Pay_allow_accepted\n,true,false,false,false;", r.Last)
 	r.Run(ask)
 	r.Await("order-1 allow\norder-2 deny\norder-3 pending\n4 records", r.Last)
 }
