@@ -1,6 +1,6 @@
 // Scenarios for questions with fields and labels, which the JavaScript client asks.
 import assert from "node:assert/strict";
-import { connectClient } from "./client.mjs";
+import { connectClient } from "./served.mjs";
 import { awaitText, button, checkAccessible, openBoard, press } from "./tab.mjs";
 
 /** @import {Locator, Page} from "./tab.mjs" */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
 import { connect } from "./agent.mjs";
-import { connectClient } from "./client.mjs";
+import { connectClient } from "./served.mjs";
 import { relay, tell, until } from "./setup.mjs";
 import { awaitText, button, card, checkAccessible, openBoard, press, row } from "./tab.mjs";
 
