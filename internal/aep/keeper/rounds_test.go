@@ -175,8 +175,10 @@ func TestARoundFollowsARevokedApproverOnlyAtACall(t *testing.T) {
 		n.load(false, map[string]string{"ada": grants["ada"] + "\ntoken = 't-invited-again'"})
 		n.want("asked", "held")
 		n.pass(2 * time.Minute)
+		old := n.card("asked")
 		n.want("asked", "open")
 		n.wantEvents("asked", "accepted answered resolved:revoked started requested:revoked")
+		n.command("bob", allow(old), "question-closed") // although its digest fits
 		wantParts(t, log.String(), "token is revoked", "key=asked by=ada")
 		n.wantEvents("unasked", "accepted answered")
 		n.load(false, nil)

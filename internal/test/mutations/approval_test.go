@@ -98,7 +98,7 @@ var approvalTrials = []trial{
 		},
 		"internal/aep/keeper/rounds.go": {
 			{"take of another question", "|| «c.differsFrom(r)»", "false"},
-			{"round after the end", "«!r.isLive()» ||", "r.State == Denied"},
+			{"round after a Deny", "«!r.isLive()» ||", "!r.isLive() && (r.State != Denied || !c.mayName(r) || slices.Contains(c.asked.From, r.Answer.By))"},
 			{"approver who is not listed", "«!slices.Contains(from, r.Answer.By)»", "false"},
 			{"revoked approver", "«k.hub.Auth.IsRevoked(*r.Answer.Approver)»", "false"},
 			{"late access file", "«now.Sub(r.Answer.At) < unknownGrace»", "false"},
