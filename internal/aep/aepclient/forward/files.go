@@ -19,7 +19,6 @@ const (
 	useSuffix         = ".use"
 	hostSuffix        = ".host"
 	announcedSuffix   = ".announced"
-	droppedSuffix     = ".dropped"
 	waitingSuffix     = ".waiting"
 	undeliveredSuffix = ".undelivered"
 )

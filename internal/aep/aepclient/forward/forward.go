@@ -31,7 +31,7 @@ type Options struct {
 	RetryFor time.Duration
 	// OpenFor is how long a question must stay open before it is sent.
 	OpenFor time.Duration
-	// SkipHandovers leaves out a kept question's mere handover, unless its earlier round is still owed.
+	// SkipHandovers leaves out a kept question's mere handover, unless its earlier round still waits.
 	SkipHandovers bool
 	// KeepGoing sets an event aside where a refusal would otherwise end Run.
 	KeepGoing bool
@@ -58,10 +58,6 @@ func Run(ctx context.Context, o Options) error {
 	s.announced.path = o.Follow.State + announcedSuffix
 	if err := s.announced.load(); err != nil {
 		o.Log(fmt.Sprintf("a question may be announced twice: %v", err))
-	}
-	s.dropped.path = o.Follow.State + droppedSuffix
-	if err := s.dropped.load(); err != nil {
-		o.Log(fmt.Sprintf("a question that was handed over may not be announced: %v", err))
 	}
 	s.waiting.path = o.Follow.State + waitingSuffix
 	if err := s.waiting.load(); err != nil {
@@ -104,7 +100,6 @@ type sender struct {
 	incomplete bool      // an event was set aside
 	announced  announced
 	waiting    waiting
-	dropped    remembered // rounds of kept questions that had closed before they were sent
 }
 
 // Event implements follow.Sink.
@@ -118,7 +113,7 @@ func (s *sender) EventOfFleet(text []byte, fleet string) error {
 	e, _ := render.ParseWithFleet(text, s.Follow.ShowFleet)
 	e.HiddenFleet = fleet
 	isHandover := e.Type == QuestionType && e.Kept.Reason == aep.ReasonReplaced
-	if isHandover && s.SkipHandovers && s.waiting.find(&e, e.Cause) == nil && !s.dropped.hasCause(&e) {
+	if isHandover && s.SkipHandovers && s.waiting.find(&e, e.Cause) == nil {
 		s.Log("skipped " + nameOf(&e) + ": it only hands a question over")
 		return nil
 	}

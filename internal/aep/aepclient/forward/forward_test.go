@@ -41,7 +41,6 @@ func newRig(t *testing.T, handler http.HandlerFunc) *rig {
 	r.Options = Options{Webhook: hook, RetryFor: time.Hour, Log: func(line string) { r.log += line + "\n" }}
 	r.ctx, r.Follow.State = t.Context(), filepath.Join(t.TempDir(), "state")
 	r.waiting.path = r.Follow.State + waitingSuffix
-	r.dropped.path = r.Follow.State + droppedSuffix
 	r.now = func() time.Time { return time.Unix(0, 0).Add(r.elapsed) }
 	r.pause = func(_ context.Context, d time.Duration) error { r.elapsed += d; return nil }
 	return r

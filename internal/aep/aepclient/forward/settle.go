@@ -31,11 +31,7 @@ func (s *sender) postponeLocked(e *render.Event, text []byte) error {
 	if !e.Time.IsZero() && e.Time.Before(asked) {
 		asked = e.Time
 	}
-	due := asked.Add(s.OpenFor)
-	if e.Kept.Reason == aep.ReasonReplaced && s.dropped.hasCause(e) { // the earlier round has waited
-		due = asked
-	}
-	if err := s.waiting.add(e, text, due, s.origin.token, s.Webhook.urlDigest()); err != nil {
+	if err := s.waiting.add(e, text, asked.Add(s.OpenFor), s.origin.token, s.Webhook.urlDigest()); err != nil {
 		return err
 	}
 	if err := s.dropClosedLocked(); err != nil {
@@ -79,7 +75,7 @@ func (s *sender) dropClosedLocked() error {
 		if !closed {
 			continue
 		}
-		s.noteClosedLocked(&e)
+		s.logClosed(&e)
 		if err := s.waiting.remove(index); err != nil {
 			return err
 		}
@@ -87,17 +83,7 @@ func (s *sender) dropClosedLocked() error {
 	return nil
 }
 
-// noteClosedLocked remembers a kept question, because a handover may have closed it whose
-// request has yet to be read. That one must then be sent in its place.
-func (s *sender) noteClosedLocked(e *render.Event) {
-	s.Log("skipped " + nameOf(e) + ": it is no longer open")
-	if e.Kept.Key == "" {
-		return
-	}
-	if err := s.dropped.remember(e, maxDropped); err != nil {
-		s.Log(fmt.Sprintf("after a restart, a handover of %s may not be announced: %v", nameOf(e), err))
-	}
-}
+func (s *sender) logClosed(e *render.Event) { s.Log("skipped " + nameOf(e) + ": it is no longer open") }
 
 // keepSettling runs until the context ends or a question cannot be settled.
 func (s *sender) keepSettling() error {
@@ -154,7 +140,7 @@ func (s *sender) settleFirstLocked() error {
 	}
 	switch {
 	case closed:
-		s.noteClosedLocked(&e)
+		s.logClosed(&e)
 	case isForeign && first.Webhook != "" && first.Webhook != s.Webhook.urlDigest():
 		err = s.setAsideLocked(nameOf(&e), text, "it was read with another token, for another URL")
 	default:
@@ -201,7 +187,8 @@ func (search) Notice(follow.Notice) {}
 func (search) Flush() error         { return nil }
 
 // isClosed reports whether the relay lists the question's session, with all its open
-// questions, and this one is not among them.
+// questions, and this one is not among them. A handover that has yet to be read closes nothing,
+// because it will be skipped.
 func (s *sender) isClosed(e *render.Event) (bool, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, checkTimeout)
 	defer cancel()
@@ -216,9 +203,18 @@ func (s *sender) isClosed(e *render.Event) (bool, error) {
 	}
 	isThis := func(text json.RawMessage) bool {
 		q, _ := render.Parse(text)
-		return q.ID == e.ID
+		return q.ID == e.ID || q.ID == "" // null, for one that is too large
 	}
 	return !slices.ContainsFunc(list.Sessions, func(row sessions.Session) bool {
-		return row.OpenQuestions > len(row.Questions) || slices.ContainsFunc(row.Questions, isThis)
+		return row.OpenQuestions > len(row.Questions) || slices.ContainsFunc(row.Questions, isThis) ||
+			(s.SkipHandovers && isHandedOver(row))
 	}), nil
+}
+
+// isHandedOver reports whether a kept question is open after a handover, or amid the events of one.
+func isHandedOver(row sessions.Session) bool {
+	return slices.ContainsFunc(append([]json.RawMessage{row.LastEvent}, row.Questions...), func(text json.RawMessage) bool {
+		e, _ := render.Parse(text)
+		return e.Kept.Reason == aep.ReasonReplaced || (e.Kept.Key != "" && e.Type == "session.started")
+	})
 }

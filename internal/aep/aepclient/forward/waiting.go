@@ -163,18 +163,24 @@ func (w *waiting) find(e *render.Event, id string) *waitingQuestion {
 	return nil
 }
 
-// add keeps a question once. Its repetition for the terminal does not begin to wait anew, nor
-// does a kept question's next round.
+// add keeps a question once. Its repetition for the terminal does not begin to wait anew.
+// A kept question's next round takes the earlier one's place.
 func (w *waiting) add(e *render.Event, text []byte, due time.Time, token, webhook string) error {
 	if w.find(e, e.ID) != nil {
 		return nil
 	}
-	if first := w.find(e, e.Cause); first != nil && (e.InTerminal() || e.Kept.Reason != "") {
+	first := w.find(e, e.Cause)
+	isNextRound := first != nil && e.Kept.Reason != ""
+	if isNextRound || (first != nil && e.InTerminal()) {
 		due = first.Due
 	}
-	return w.insert(waitingQuestion{
+	err := w.insert(waitingQuestion{
 		Due: due, Key: keyOf(e, e.ID), Event: bytes.Clone(text), Fleet: e.Fleet, HiddenFleet: e.HiddenFleet, Token: token, Webhook: webhook,
 	})
+	if err != nil || !isNextRound {
+		return err
+	}
+	return w.remove(slices.Index(w.questions, first))
 }
 
 func (w *waiting) insert(q waitingQuestion) error {

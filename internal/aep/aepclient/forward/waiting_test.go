@@ -159,15 +159,30 @@ func TestANewURLGetsTheQuestionsBeyondTheList(t *testing.T) {
 	r.check(old, "cursor", "a b c")
 }
 
-// A step is a round's ID with its reason, "close" for the dismissal before a round's request,
-// "restart", or minutes that pass. The relay shows a round after "ahead" before it is read. Covers R2280.
+// A step is a round's ID with its reason, "restart", minutes that pass, or a row that the relay
+// shows before its events are read. Covers R2280, R2281.
 func TestAKeptQuestionIsSentOnceAcrossHandovers(t *testing.T) {
 	session := aep.KeptPrefix + strings.Repeat("a", aep.KeptDigits)
+	row := func(last, question string) string {
+		event := func(members string) string { return fmt.Sprintf(`{"session":%q,"sluicekey":"k",%s}`, session, members) }
+		if question != "" {
+			question = event(question)
+		}
+		return fmt.Sprintf(`"last_event":%s,"questions":[%s]`, event(last), question)
+	}
+	rows := map[string]string{
+		"answered":  row(`"type":"attention.answered"`, ""),
+		"dismissed": row(`"type":"attention.resolved","sluicereason":"replaced"`, ""),
+		"started":   row(`"type":"session.started"`, ""),
+		"handed":    row(`"type":"control.rejected"`, `"id":"later","sluicereason":"replaced"`),
+		"reopened":  row(`"type":"control.rejected"`, `"id":"later","sluicereason":"set-aside"`),
+		"large":     `"questions":[null]`,
+	}
 	f := func(openFor time.Duration, skips bool, steps, want string) {
 		t.Helper()
 		var open atomic.Value
 		relay := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, `{"sessions":[{"session":%q,"questions":[%s]}]}`, session, open.Load())
+			fmt.Fprintf(w, `{"sessions":[{"session":%q,%s}]}`, session, open.Load())
 		}))
 		defer relay.Close()
 		posts := make(chan string, 10)
@@ -186,17 +201,13 @@ func TestAKeptQuestionIsSentOnceAcrossHandovers(t *testing.T) {
 			case notTime == nil:
 				r.elapsed += wait
 				err = r.settleDue()
-			case step == "close":
-				open.Store("")
-			case step == "ahead":
-				open.Store(`{"id":"later"}`)
+			case rows[step] != "":
+				open.Store(rows[step])
 			case step == "restart":
 				r.waiting = *loadWaiting(t, r.waiting.path)
-				r.dropped.digests = nil
-				err = r.dropped.load()
 			default:
 				id, reason, _ := strings.Cut(step, ":")
-				open.Store(fmt.Sprintf(`{"id":%q}`, id))
+				open.Store(row(`"type":"control.rejected"`, fmt.Sprintf(`"id":%q,"sluicereason":%q`, id, reason)))
 				extra := fmt.Sprintf(`"sluicekey":"k","cause":%q,"sluicereason":%q`, cause, reason)
 				err = r.Event([]byte(relaytest.Event{Type: QuestionType, ID: id, Session: session, Extra: extra}.JSON()))
 				cause = id
@@ -217,7 +228,12 @@ func TestAKeptQuestionIsSentOnceAcrossHandovers(t *testing.T) {
 	f(0, false, "a b:replaced", "a@0 b@0")
 	f(wait, true, "a 4m b:replaced 4m restart c:replaced 1m 1m 20m", "c@10")
 	f(wait, true, "a 10m b:replaced 20m c:replaced 20m", "a@10")
-	f(wait, true, "a close 10m b:replaced 0m 20m", "b@10")
-	f(wait, true, "a ahead 10m restart b:replaced ahead 0m c:replaced 0m 20m", "c@10")
+	for _, shown := range []string{"dismissed", "started", "handed", "large"} {
+		f(wait, true, "a "+shown+" 10m restart b:replaced 20m", "a@10")
+	}
+	f(wait, false, "a handed 10m b:replaced 10m", "b@20")
+	f(wait, true, "a answered 10m", "")
+	f(wait, true, "a reopened 10m b:set-aside 10m", "b@20")
+	f(wait, true, "a 4m b:set-aside c:replaced 6m 20m", "c@10")
 	f(wait, true, "a 10m b:set-aside 9m 1m", "a@10 b@20")
 }
