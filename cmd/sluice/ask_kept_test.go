@@ -203,10 +203,12 @@ func TestAskWithAKeyHandsOverAndWaitsForAHeldAllow(t *testing.T) {
 	w.respond(row, 0, "--option", "allow")
 
 	// The list of bob cannot return yet, so the relay answers 503.
-	w.ask(args("bob", "--no-wait", "--json")...).exits(t, 75, `{"outcome":"pending"}`)
-	held := w.ask(args("bob")...)
-	poll.Until(t, "the 503", func() bool { return strings.Contains(held.stderr.String(), "503") })
+	held, quick := w.ask(args("bob")...), w.ask(args("bob", "--no-wait", "--json")...)
+	for _, call := range []*asking{held, quick} {
+		poll.Until(t, "the relay's reason", func() bool { return strings.Contains(call.stderr.String(), "held: ") })
+	}
 	w.pending(args("cy")...)
+	quick.exits(t, 75, `{"outcome":"pending"}`)
 	w.ask("--key", "k", "--withdraw").exits(t, 0, "withdrawn")
 	held.exits(t, 3, "")
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -29,7 +28,6 @@ const (
 var (
 	errWaitEnded = errors.New("interrupted; run the same command again to continue")
 	errNoBinding = errors.New("it cannot bind a key to its action: upgrade it to Sluice 1.14 or later")
-	errHeld      = errors.New("the relay holds an answer back")
 )
 
 // Keeping says how the relay keeps a question.
@@ -57,15 +55,8 @@ func Kept(ctx context.Context, q hooks.Query, k Keeping, cfg Config) (kept.Resul
 		},
 	}
 	link := newKeptLink(cfg)
-	for {
-		result, err := kept.Ask(ctx, link, question, cmp.Or(cfg.FirstContact, firstContact))
-		switch {
-		case !errors.Is(err, errHeld):
-			return result, link.explain(ctx, err)
-		case k.NoWait:
-			return kept.Result{State: kept.Open}, nil
-		}
-	}
+	result, err := kept.Ask(ctx, link, question, cmp.Or(cfg.FirstContact, firstContact))
+	return result, link.explain(ctx, err)
 }
 
 // bindingOf returns a hash of what tells two actions apart although their published texts are
@@ -103,7 +94,6 @@ type keptLink struct {
 	retries   *client.Reconnector
 	tolerance client.Tolerance
 
-	hasResult   bool // so package kept knows the expiry
 	mayBeStored bool // an earlier request may have reached a newer node
 }
 
@@ -142,21 +132,10 @@ func (l *keptLink) Retry(ctx context.Context, err error) error {
 	}
 	l.mayBeStored = true
 	_ = l.retries.Wait(ctx, err) // the caller sees the context's end
-	if isHeld(err) && !l.hasResult {
-		return errHeld // before the patience for an outage ends
-	}
 	return nil
 }
 
-// isHeld reports whether the relay can neither hand out an answer nor set it aside yet (R5029).
-// Nobody has taken it, so the call can begin again.
-func isHeld(err error) bool {
-	busy, ok := errors.AsType[*client.Busy](err)
-	return ok && busy.Status == http.StatusServiceUnavailable && strings.Contains(busy.Text, " has answered")
-}
-
 func (l *keptLink) Worked() {
-	l.hasResult = true
 	l.mayBeStored = true
 	l.tolerance.Served()
 	l.retries.Connected()
