@@ -21,9 +21,12 @@ export interface Agent {
 export interface Interrupt {
 	id: string;
 	reason: string;
+	/** If the agent gives none, it names the call with all its arguments, or else has the metadata. Only one with a `responseSchema` may lack it. */
 	message?: string;
 	toolCallId?: string;
+	/** After this, the user cannot answer, and the next run cancels the thread's interrupts. */
 	expiresAt?: string;
+	responseSchema?: Record<string, any>;
 	metadata?: Record<string, any>;
 }
 
@@ -54,7 +57,7 @@ export interface ThreadsOptions extends Omit<Options, "commands" | "onProblem"> 
 	update: (threadId: string, change: (thread: Thread | null | undefined) => Thread) => unknown;
 	/**
 	 * Publishes the text of each prompt, so that the board shows a conversation, and the start of the first as the thread's title.
-	 * The relay can then also read the agent's snapshots, state, and raw and custom events, with any attachments in them. By default those are encrypted.
+	 * The relay can then also read the agent's snapshots, state and custom events, with any attachments in them. By default those are encrypted.
 	 */
 	publishPrompts?: boolean;
 	/** How soon a run counts as interrupted if its worker is silent while the relay answers. By default 30 s, and at least 2 s. */
@@ -72,12 +75,16 @@ export interface ThreadRequest {
 export interface RunRequest {
 	/** The signed-in user. */
 	owner: string;
-	/** The posted `RunAgentInput`. Check its schema and limit its size yourself: `run` checks only what it reads. */
+	/** The posted `RunAgentInput`. Check its schema and limit its size yourself: `run` checks only what it reads. The agent gets the saved messages, to which a post only adds. */
 	input: unknown;
 	/** This request's own copy, because the run sets its thread, messages and state. */
 	agent: Agent;
 	/** Decides the agent's interrupts on the server, such as by asking staff. Without it, all go to the user. */
 	answer?: Answerer;
+	/** With `answer`, a user's answer with `editedArgs` is refused, unless this is set. Your tools must then check what needs staff. */
+	allowEditedArgs?: boolean;
+	/** Passes on `RAW` events and each `rawEvent`. They may hold the system prompt, and can be very large. */
+	keepRawEvents?: boolean;
 	/** The host's way to wait for work after a response, such as `after` of Next.js. */
 	waitUntil?: (promise: Promise<void>) => void;
 	/** Ends the events, but not the run. */
@@ -97,12 +104,12 @@ export class Threads {
 	constructor(options: ThreadsOptions);
 	/**
 	 * Saves a post, starts a run that goes on without its reader, and yields its events. A refusal is a `RUN_ERROR` with a `code`: "400" for a bad post,
-	 * "404" for another's thread, "409" if the thread is busy or waits for no such answer, "413" if it is too large, or "503" after `close` or without a relay.
+	 * "404" for another's thread, "409" if the thread is busy, waits for another answer or would lose an approved call, "413" if it is too large, or "503" after `close` or without a relay.
 	 */
 	run(request: RunRequest): AsyncGenerator<AgentEvent, void>;
 	/** Yields the thread as one run: its messages and state, and then the open run from its start, or else the open interrupts. Another's thread is empty. */
 	connect(request: ThreadRequest & { signal?: AbortSignal }): AsyncGenerator<AgentEvent, void>;
-	/** Reports whether it has stopped a run. With a `runId`, it stops no other. It rejects if the run is open and its worker cannot be reached. */
+	/** Reports whether it has stopped a run. With a `runId`, it stops no other. If the run's worker does not answer, the run ends as interrupted. */
 	stop(request: ThreadRequest & { runId?: string }): Promise<boolean>;
 	/** A new thread is allowed. A dead worker's run counts as running until the next post. */
 	status(request: ThreadRequest): Promise<{ isAllowed: boolean; isRunning: boolean }>;

@@ -1,7 +1,8 @@
 // The threads of an AG-UI agent, for a server. ag-ui.d.mts documents the API, and docs/protocols/ag-ui.md is the contract.
-import { errorOf, eventsOf, startOf } from "./ag-ui/events.mjs";
+import { errorOf, eventsOf, finishOf, snapshotsOf, startOf, withoutActivity } from "./ag-ui/events.mjs";
 import { format } from "./ag-ui/format.mjs";
-import { answeredText, isThreadID, noThreadText, threadIDText } from "./ag-ui/thread.mjs";
+import { answeredText, approvedText } from "./ag-ui/post.mjs";
+import { isThreadID, noThreadText, settled, threadIDText } from "./ag-ui/thread.mjs";
 import { Refusal } from "./chat/format.mjs";
 import { atMost, sleep } from "./chat/signals.mjs";
 import { heartbeatIntervalOf } from "./chat/silence.mjs";
@@ -17,6 +18,9 @@ import { connect } from "./client.mjs";
 /** How long close waits for the ends of aborted runs to reach their readers, and then for the last writes to the pages. */
 const lastEventsTime = 1000;
 const lastWritesTime = 100;
+
+/** @param {string} owner */
+const attributesOf = (owner) => ({ chatuser: owner, sluiceperson: owner });
 
 /** @implements {api.Threads} */
 export class Threads {
@@ -44,18 +48,18 @@ export class Threads {
 
 	/** @param {api.RunRequest} request @returns {AsyncGenerator<api.AgentEvent, void>} */
 	async *run(request) {
-		checkOptions("run", request, (name) => ["owner", "input", "agent", "answer", "waitUntil", "signal"].includes(name));
+		checkOptions("run", request, (name) => ["owner", "input", "agent", "answer", "allowEditedArgs", "keepRawEvents", "waitUntil", "signal"].includes(name));
 		const { owner, input, agent, answer, waitUntil, signal } = request;
 		demand(typeof agent?.runAgent === "function", "agent must be an agent of AG-UI");
 		demand(answer === undefined || typeof answer === "function", "answer must be a function that decides interrupts");
-		const { threadId, resume } = /** @type {Post["input"]} */ (input ?? {});
+		const { threadId, resume, messages: posted } = /** @type {Post["input"]} */ (input ?? {});
 		const { isAllowed } = await this.#find(owner, threadId);
 		if (!isAllowed) return yield isThreadID(threadId) ? errorOf(404, noThreadText) : errorOf(400, threadIDText);
 		/** @type {AgentReply | undefined} */
 		let accepted;
 		/** @type {Post} */
-		const body = { owner, input: /** @type {Post["input"]} */ (input), agent, answer, onAccept: (reply) => { accepted = reply; } };
-		const post = { session: threadId, attributes: { chatuser: owner, sluiceperson: owner }, body, waitUntil };
+		const body = { ...request, input: /** @type {Post["input"]} */ (input), onAccept: (reply) => { accepted = reply; } };
+		const post = { session: threadId, attributes: attributesOf(owner), body, waitUntil };
 		let started;
 		try {
 			started = await this.#worker.start(post, (turn, reply) => reply.perform(turn));
@@ -63,7 +67,7 @@ export class Threads {
 			if (!(error instanceof Refusal)) throw error;
 			// The relay was lost after the post was saved, so its answers are not used up.
 			if (error.status === 503 && accepted) await this.#withdraw(threadId, accepted);
-			const isLate = error.message === answeredText || (error.status === 409 && resume?.length);
+			const isLate = [answeredText, approvedText].includes(error.message) || (error.status === 409 && resume?.length);
 			// AG-UI's client forgets an interrupt only at a RUN_FINISHED, so the slower tab first catches up.
 			for await (const event of isLate ? this.connect({ owner, threadId, signal }) : []) {
 				yield event;
@@ -71,8 +75,9 @@ export class Threads {
 			}
 			return yield errorOf(error.status, error.message);
 		}
-		const { messages, run } = started.reply.saved;
-		yield* this.#read(threadId, messages, run, [startOf(threadId, run.runId)], signal);
+		const { saved } = started.reply;
+		const isCurrent = withoutActivity(saved.messages).map(({ id }) => id).join() === withoutActivity(posted).map(({ id }) => id).join();
+		yield* this.#read(threadId, saved, saved.run, [startOf(threadId, saved.run.runId), ...isCurrent ? [] : snapshotsOf(posted, saved.messages)], signal);
 	}
 
 	/** @param {Parameters<api.Threads["connect"]>[0]} request @returns {AsyncGenerator<api.AgentEvent, void>} */
@@ -81,12 +86,12 @@ export class Threads {
 		const { owner, threadId, signal } = request;
 		const { thread } = await this.#find(owner, threadId);
 		if (!isThreadID(threadId)) return yield errorOf(400, threadIDText);
-		const { messages = [], state = {}, interrupts = [], run } = thread ?? {};
+		const { messages = [], state = {}, interrupts = [], run } = (thread?.run ? thread : thread && settled(thread)) ?? {};
 		const runId = run?.runId ?? crypto.randomUUID();
 		const first = [startOf(threadId, runId), { type: "MESSAGES_SNAPSHOT", messages }, { type: "STATE_SNAPSHOT", snapshot: state }];
-		if (run) return yield* this.#read(threadId, messages, run, first, signal);
+		if (thread && run) return yield* this.#read(threadId, thread, run, first, signal);
 		yield* first;
-		yield { type: "RUN_FINISHED", threadId, runId, ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }) };
+		yield finishOf(threadId, runId, interrupts);
 	}
 
 	/** @param {Parameters<api.Threads["stop"]>[0]} request */
@@ -100,8 +105,15 @@ export class Threads {
 			return true;
 		} catch (error) {
 			const { row } = await lookUp(this.#sluice, threadId);
-			if (row?.run === run.id) throw error;
-			return false;
+			if (row?.run !== run.id) return false;
+			// If its worker is alive after all, it has lost the run from here on.
+			this.#worker.report(error);
+			await this.#update(threadId, (stored) => {
+				const thread = /** @type {Thread} */ (stored);
+				return thread.run?.id === run.id ? settled(thread) : thread;
+			});
+			await this.#worker.endRun(row, attributesOf(owner));
+			return true;
 		}
 	}
 
@@ -139,8 +151,16 @@ export class Threads {
 		});
 	}
 
-	/** @param {string} session @param {Thread["messages"]} messages @param {OpenRun} run @param {api.AgentEvent[]} first @param {AbortSignal} [signal] */
-	async *#read(session, messages, run, first, signal) {
+	/** Tells a page what has become of its answer in a run that has failed. Only a RUN_FINISHED ends an interrupt for it. @param {string} threadId @param {OpenRun} run */
+	async *#afterAnswer(threadId, run) {
+		const stored = /** @type {Thread | null | undefined} */ (await this.#load(threadId));
+		const thread = stored && (stored.run ?? run).id === run.id ? settled(stored) : undefined;
+		if (thread) yield { type: "MESSAGES_SNAPSHOT", messages: thread.messages };
+		yield finishOf(threadId, run.runId, thread?.interrupts ?? []);
+	}
+
+	/** @param {string} session @param {Thread} thread at the run's start @param {OpenRun} run @param {api.AgentEvent[]} first @param {AbortSignal} [signal] */
+	async *#read(session, { messages, interrupts }, run, first, signal) {
 		let finish = () => {};
 		/** @type {Promise<void>} */
 		const done = new Promise((resolve) => { finish = () => resolve(undefined); }).then(() => void this.#readings.delete(done));
@@ -148,7 +168,10 @@ export class Threads {
 		signal?.addEventListener("abort", finish); // its reader may never ask for the next event
 		try {
 			yield* first;
-			yield* eventsOf({ sluice: this.#sluice, session, interval: this.#interval }, messages, run, signal);
+			for await (const event of eventsOf({ sluice: this.#sluice, session, interval: this.#interval }, messages, run, signal)) {
+				if (event.type === "RUN_ERROR" && event.code !== "503" && interrupts.length > 0) yield* this.#afterAnswer(session, run);
+				yield event;
+			}
 		} finally {
 			signal?.removeEventListener("abort", finish);
 			finish();

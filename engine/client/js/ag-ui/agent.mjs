@@ -1,4 +1,6 @@
 // Joins an agent, which pushes its events, to the core, which pulls chunks. Each waits for the other, so nothing queues up here.
+import { roomFor } from "./calls.mjs";
+import { snapshotsOf } from "./events.mjs";
 
 /** @import { Agent } from "../ag-ui.mjs" */
 /** @import { Json } from "../chat/wire.mjs" */
@@ -37,11 +39,13 @@ export async function callAgent(agent, parameters, signal, carry) {
 	};
 	let carried = Promise.resolve();
 	let settled = carried;
-	const onEvent = (/** @type {{event: Json}} */ { event }) => {
+	const onEvent = async (/** @type {{event: Json, messages?: Json[]}} */ { event, messages: before = agent.messages }) => {
 		const previous = settled;
-		carried = carried.then(() => carry(event));
+		const messages = roomFor(before, event);
+		for (const each of [...structuredClone(snapshotsOf(before, messages)), event]) carried = carried.then(() => carry(each));
 		settled = carried.catch(stop); // the agent would only log the error
-		return previous;
+		await previous;
+		return messages && { messages };
 	};
 	signal.addEventListener("abort", stop);
 	try {

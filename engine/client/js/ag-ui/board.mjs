@@ -1,6 +1,6 @@
 // Describes a thread's calls and interrupts as AEP's own events, which the board shows (R5128).
 import { headOf } from "../chat/run.mjs";
-import { openCallsOf } from "./unfinished.mjs";
+import { openCallsOf } from "./calls.mjs";
 
 /** @import { Interrupt, ResumeEntry } from "../ag-ui.mjs" */
 /** @import { Outlet } from "../chat/format.mjs" */
@@ -32,13 +32,15 @@ export class Board {
 	#owner;
 	/** @type {Map<string, {toolName: string, json: string}>} this run's calls without a result */
 	#open = new Map();
+	/** @type {Set<string | undefined>} the calls that a person has not allowed, whatever their results say */
+	denied = new Set();
 
 	/** @param {Outlet} outlet @param {string} owner @param {Json[]} earlier the messages before the post */
 	constructor({ encoder, session }, owner, earlier) {
 		this.#calls = encoder.calls;
 		this.#session = session;
 		this.#owner = owner;
-		for (const call of openCallsOf(earlier)) this.#calls.adopt(call.id, call.function.name);
+		for (const { call } of openCallsOf(earlier)) this.#calls.adopt(call.id, call.function.name);
 	}
 
 	/** Reports whether a question can be shown with this call. @param {string | undefined} toolCallId */
@@ -56,10 +58,10 @@ export class Board {
 		if (type === "TOOL_CALL_RESULT") await this.showResult(event);
 	}
 
-	/** @param {Json} result an event, or a message from the page */
+	/** @param {Json} result an event or a message */
 	showResult({ toolCallId, content, error }) {
 		this.#open.delete(toolCallId);
-		const type = error ? "tool-output-error" : "tool-output-available";
+		const type = this.denied.delete(toolCallId) ? "tool-output-denied" : error ? "tool-output-error" : "tool-output-available";
 		return this.#calls.publish({ type, toolCallId, output: headOf(textOf(content)), errorText: headOf(textOf(error)) });
 	}
 

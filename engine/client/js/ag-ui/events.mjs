@@ -18,6 +18,24 @@ export const startOf = (threadId, runId) => ({ type: "RUN_STARTED", threadId, ru
 /** @param {number} status @param {string} message */
 export const errorOf = (status, message) => ({ type: "RUN_ERROR", code: String(status), message });
 
+/** @param {string} threadId @param {string} runId @param {unknown[]} interrupts */
+export const finishOf = (threadId, runId, interrupts) => ({ type: "RUN_FINISHED", threadId, runId, ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }) });
+
+/**
+ * Returns the events that bring a page's messages up to date. AG-UI's client keeps its own order, so a first snapshot removes what is out of place.
+ * @param {Json[]} shown @param {Json[]} [messages] @returns {AgentEvent[]}
+ */
+export function snapshotsOf(shown, messages) {
+	if (!messages) return [];
+	const [before, after] = [shown, messages].map(withoutActivity);
+	const at = after.findIndex(({ id }, place) => id !== before[place]?.id);
+	const isMoved = at >= 0 && new Set(before.slice(at).map(({ id }) => id)).intersection(new Set(after.map(({ id }) => id))).size > 0;
+	return [...isMoved ? [messages.slice(0, messages.indexOf(after[at]))] : [], messages].map((each) => ({ type: "MESSAGES_SNAPSHOT", messages: each }));
+}
+
+/** Pages post no activity. @param {Json[]} messages */
+export const withoutActivity = (messages) => messages.filter(({ role }) => role !== "activity");
+
 /** Yields the chunks of each event, and ends what is open if the run's worker falls silent. @param {Chat} chat @param {Unfinished} draft @param {OpenRun} run @param {AbortSignal} [signal] */
 async function* chunksOf(chat, draft, { id, cursor }, signal) {
 	const decoder = new Decoder(draft, false);

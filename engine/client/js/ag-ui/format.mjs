@@ -1,13 +1,14 @@
 // AG-UI as a format of the core in ../chat. Nothing that is posted is trusted, but only what the core reads is checked here.
 import { check, Refusal } from "../chat/format.mjs";
+import { maxLength, maxMessages, tooLargeText } from "./post.mjs";
 import { AgentReply } from "./reply.mjs";
-import { maxLength, maxMessages, noThreadText, settled, tooLargeText } from "./thread.mjs";
+import { noThreadText, settled } from "./thread.mjs";
 
-/** @import { Agent, Answerer, ResumeEntry } from "../ag-ui.mjs" */
+/** @import { ResumeEntry, RunRequest } from "../ag-ui.mjs" */
 /** @import { Format } from "../chat/format.mjs" */
 /** @import { Json } from "../chat/wire.mjs" */
 /** @typedef {{threadId: string, runId: string, messages: Json[], state?: unknown, resume?: ResumeEntry[], forwardedProps?: Json}} Input */
-/** @typedef {{owner: string, input: Input, agent: Agent, answer?: Answerer, onAccept: (reply: AgentReply) => void}} Post */
+/** @typedef {Omit<RunRequest, "input"> & {input: Input, onAccept: (reply: AgentReply) => void}} Post */
 
 const maxAnswers = 1000;
 
@@ -15,11 +16,7 @@ const maxAnswers = 1000;
 const isString = (value) => typeof value === "string";
 
 /** @param {any} message */
-function isMessage(message) {
-	const calls = message?.toolCalls ?? [];
-	const areCalls = Array.isArray(calls) && calls.every((call) => isString(call?.id) && isString(call.function?.name));
-	return areCalls && isString(message?.id) && isString(message.role);
-}
+const isMessage = (message) => isString(message?.id) && isString(message.role);
 
 /** @param {any} entry */
 const isAnswer = (entry) => isString(entry?.interruptId) && ["resolved", "cancelled"].includes(entry.status);
@@ -45,6 +42,8 @@ function parse(post) {
 	if (messages.length > maxMessages) throw new Refusal(413, tooLargeText);
 	check(Array.isArray(resume) && resume.length <= maxAnswers && resume.every(isAnswer), "Each answer needs an interrupt's ID and a status.");
 	check(new Set(resume.map(({ interruptId }) => interruptId)).size === resume.length, "An interrupt takes only one answer.");
+	// With other arguments, a user could turn her own approval into one that needs staff.
+	check(!post.answer || post.allowEditedArgs || resume.every(({ payload }) => payload?.editedArgs === undefined), "An answer cannot change the call.");
 	if (post.answer || resume.length > 0) dropCommand(input.forwardedProps);
 	return { ...post, input };
 }
@@ -56,8 +55,8 @@ export const format = {
 		// The browser chooses the ID, which may name a session that is no thread at all.
 		const isAllowed = thread ? thread.owner === post.owner : start.isNewSession;
 		if (!isAllowed) throw new Refusal(404, noThreadText);
-		const before = thread ? settled(thread) : { owner: post.owner, messages: [], state: {}, interrupts: [], questions: [], abandoned: [], usedIDs: [] };
-		const reply = new AgentReply(post, before, start);
+		const stored = thread ?? { owner: post.owner, messages: [], state: {}, interrupts: [], questions: [], abandoned: [], usedIDs: [] };
+		const reply = new AgentReply(post, settled(stored), stored.messages, start);
 		post.onAccept(reply);
 		return reply;
 	},

@@ -4,9 +4,12 @@ import { titleOf } from "../chat/format.mjs";
 import { sleep } from "../chat/signals.mjs";
 import { callAgent, streamFrom } from "./agent.mjs";
 import { Board, textOf } from "./board.mjs";
+import { noResultText, notAllowedText, openCallsOf, resultOf, withResults } from "./calls.mjs";
+import { isAllow, worded } from "./interrupts.mjs";
+import { answersOf, withPost } from "./post.mjs";
 import { newKey, Seal } from "./seal.mjs";
-import { agentsIDOf, checkAnswers, maxUsedIDs, merge, messagesFor, pagesIDOf, withPost } from "./thread.mjs";
-import { cutOff, Unfinished } from "./unfinished.mjs";
+import { abandon, agentsIDOf, allowedIn, maxUsedIDs, pagesIDOf } from "./thread.mjs";
+import { eventOf, Unfinished } from "./unfinished.mjs";
 
 /** @import { Interrupt, ResumeEntry } from "../ag-ui.mjs" */
 /** @import { Outlet, Reply, Start } from "../chat/format.mjs" */
@@ -29,18 +32,28 @@ export class AgentReply {
 	#hasStarted = false;
 	/** @type {Set<string>} the assistant's open texts */
 	#texts = new Set();
+	/** @type {Map<string, Json>} the ends of suspended subagents. One that goes on after an answer from the server must not have ended for the page. */
+	#suspended = new Map();
+	/** @type {string | undefined} the message where a person last allowed something */
+	#allowedAt;
+	/** @type {Json[]} */
+	#counted;
 
-	/** @param {Post} post @param {Thread} before @param {Start} start */
-	constructor(post, before, { run, cursor }) {
-		checkAnswers(before, post.input);
-		const input = { ...post.input, messages: messagesFor(before.messages, post.input), state: post.input.state ?? {} };
+	/** @param {Post} post @param {Thread} before @param {Json[]} stored its messages as the board knows them @param {Start} start */
+	constructor(post, before, stored, { run, cursor }) {
+		const answers = answersOf(before, post.input.resume ?? []);
+		const input = { ...post.input, resume: answers.length > 0 ? answers : undefined, messages: withPost(before, post.input), state: post.input.state ?? {} };
+		const { messages, state } = input;
 		const { interrupts, questions, abandoned } = before;
-		const last = input.messages.at(-1);
-		Object.assign(post.agent, structuredClone({ threadId: input.threadId, messages: input.messages, state: input.state }));
+		const last = messages.at(-1);
+		Object.assign(post.agent, structuredClone({ threadId: input.threadId, messages, state }));
 		this.#post = { ...post, input };
-		this.#earlier = before.messages;
+		this.#earlier = stored;
 		this.#waiting = { interrupts, questions, abandoned };
-		this.saved = { ...before, messages: withPost(before.messages, input.messages), state: input.state, run: { id: run, runId: input.runId, cursor, key: newKey() } };
+		this.#allowedAt = before.allowed?.at;
+		this.#counted = before.counted ?? [];
+		this.#noteAllow(answers, before.messages);
+		this.saved = { ...before, messages, state, allowed: allowedIn(messages, this.#allowedAt), run: { id: run, runId: input.runId, cursor, key: newKey() } };
 		this.#unfinished = new Unfinished(this.saved.messages);
 		this.prompt = last?.role === "user" ? textOf(last.content) : undefined;
 		this.title = this.prompt && !before.messages.some(({ role }) => role === "user") ? titleOf(this.prompt) : undefined;
@@ -50,8 +63,11 @@ export class AgentReply {
 	async begin(outlet) {
 		const board = new Board(outlet, this.#post.owner, this.#earlier);
 		this.#tools = { ...outlet, board, seal: new Seal(this.saved.run.key) };
-		for (const message of this.#post.input.messages) {
-			if (message.role === "tool") await board.showResult(message);
+		const known = new Set(this.#earlier.map(({ id }) => id));
+		for (const message of this.saved.messages) {
+			if (message.role !== "tool" || known.has(message.id)) continue;
+			if (message.content === notAllowedText) board.denied.add(message.toolCallId);
+			await board.showResult(message.content === noResultText ? { ...message, error: noResultText } : message);
 		}
 	}
 
@@ -76,16 +92,12 @@ export class AgentReply {
 
 	/** @param {Parameters<Reply["snapshot"]>[0]} stage */
 	snapshot(stage) {
-		const { agent, input } = this.#post;
-		const messages = merge(this.saved.messages, input.messages, agent.messages);
+		const { agent } = this.#post;
+		const isCutOff = stage !== "whole" && this.#hasStarted;
+		const messages = isCutOff ? withResults(agent.messages) : agent.messages;
 		const usedIDs = [...new Set([...this.saved.usedIDs, ...this.#waiting.interrupts.map(({ id }) => id)])].slice(0, maxUsedIDs);
-		const content = { messages, state: agent.state, usedIDs, ...this.#waiting };
-		if (stage !== "whole" && this.#hasStarted) {
-			content.messages = cutOff(messages);
-			// No page hears of the interrupts of a run that does not finish.
-			content.abandoned = [...content.abandoned, ...content.interrupts.map(({ id }) => agentsIDOf(content, id))];
-			content.interrupts = [];
-		}
+		const waiting = isCutOff ? abandon(this.#waiting) : this.#waiting; // no page hears of the interrupts of a run that does not finish
+		const content = { messages, state: agent.state, usedIDs, allowed: allowedIn(messages, this.#allowedAt), counted: this.#counted, ...waiting };
 		return { isLast: stage !== "open", content: structuredClone(content) };
 	}
 
@@ -105,16 +117,29 @@ export class AgentReply {
 	async #write(turn, send) {
 		// Mastra saves a waiting call under its run's ID, so with a posted one, another thread could overwrite that call.
 		const input = { ...this.#post.input, runId: this.saved.run.id };
-		input.resume &&= input.resume.map((entry) => ({ ...entry, interruptId: agentsIDOf(this.#waiting, entry.interruptId) }));
-		const cancelled = this.#waiting.abandoned.map((interruptId) => ({ interruptId, status: "cancelled" }));
-		let end = await this.#call(cancelled.length > 0 ? { ...input, resume: cancelled } : input, turn, send);
+		const { interrupts, abandoned } = this.#waiting;
+		const own = (/** @type {string} */ id) => agentsIDOf(this.#waiting, id);
+		input.resume &&= input.resume.map((entry) => ({ ...entry, interruptId: own(entry.interruptId) }));
+		if (abandoned.length > 0) input.resume = abandoned.map((interruptId) => ({ interruptId, status: "cancelled" }));
+		let end = await this.#call(input, interrupts.map((interrupt) => ({ ...interrupt, id: own(interrupt.id) })), turn, send);
 		for (let resume; (resume = await this.#answer(end.outcome?.interrupts, turn));) {
-			end = await this.#call({ ...input, runId: crypto.randomUUID(), resume }, turn, send);
+			this.#noteAllow(resume, this.#post.agent.messages);
+			await this.#tools.checkpoint();
+			end = await this.#call({ ...input, runId: crypto.randomUUID(), resume }, end.outcome.interrupts, turn, send);
+		}
+		for (const event of this.#suspended.values()) {
+			const interruptIds = event.outcome.interruptIds?.map((/** @type {string} */ id) => pagesIDOf(this.saved, id));
+			await send(await this.#hide({ ...event, outcome: { ...event.outcome, interruptIds } }));
 		}
 		if (end.outcome?.interrupts) end = { ...end, outcome: { ...end.outcome, interrupts: this.#giveToUser(end.outcome.interrupts) } };
 		await send(await this.#hide(end));
 		if (end.type === "RUN_ERROR") await send({ type: "error", errorText: end.message });
 		if (end.outcome?.type === "cancelled") await send({ type: "abort" });
+	}
+
+	/** @param {ResumeEntry[]} answers @param {Json[]} messages */
+	#noteAllow(answers, messages) {
+		if (answers.some(isAllow)) this.#allowedAt = (messages.findLast(({ role }) => role === "user") ?? messages.at(-1))?.id;
 	}
 
 	/** Returns the interrupts as pages get them. @param {Interrupt[]} asked */
@@ -140,26 +165,64 @@ export class AgentReply {
 		return answer(interrupts, { ask: (prompt, options) => ask(prompt, { ...options, toolCallId: knownOf(options?.toolCallId) }), signal });
 	}
 
-	/** Calls the agent once, and returns its last event. @param {Json} parameters @param {Turn} turn @param {Send} send */
-	async #call(parameters, { signal, reportUsage }, send) {
+	/** Calls the agent once, and returns its last event. @param {Json} parameters @param {Interrupt[]} asked those that it resumes @param {Turn} turn @param {Send} send @returns {Promise<Json>} */
+	async #call(parameters, asked, { signal, reportUsage }, send) {
+		const { agent, keepRawEvents } = this.#post;
+		/** @type {Map<string | undefined, boolean>} whether each call that was asked about may run */
+		const verdicts = new Map();
+		for (const { id, toolCallId } of asked) {
+			const isAllowed = parameters.resume?.some((/** @type {ResumeEntry} */ entry) => entry.interruptId === id && isAllow(entry));
+			verdicts.set(toolCallId, isAllowed || Boolean(verdicts.get(toolCallId)));
+		}
+		for (const [id, isAllowed] of verdicts) this.#tools.board.denied[isAllowed ? "delete" : "add"](id);
 		/** @type {Json | undefined} */
 		let end;
 		signal.throwIfAborted();
 		try {
-			await callAgent(this.#post.agent, parameters, signal, async (event) => {
+			await callAgent(agent, parameters, signal, async (sent) => {
+				const { rawEvent: _, ...bare } = sent;
+				const event = keepRawEvents ? sent : bare;
+				if (event.type === "RAW" && !keepRawEvents) return;
 				if (event.type === "RUN_STARTED") return this.#start(send);
+				if (event.type === "TOOL_CALL_RESULT") verdicts.delete(event.toolCallId);
 				if (event.type !== "RUN_FINISHED" && event.type !== "RUN_ERROR") return this.#carry(event, send);
 				end = event;
 				// Until they are answered or given to the user, the next run would have to cancel them.
-				this.#waiting.abandoned = (event.outcome?.interrupts ?? []).map((/** @type {Interrupt} */ { id }) => id);
-				for (const usage of event.usage ?? []) reportUsage({ usage, response: { modelId: usage.model } });
+				if (this.#hasStarted) this.#waiting.abandoned = [...new Set(/** @type {Interrupt[]} */ (event.outcome?.interrupts ?? []).map(({ id }) => id))];
+				for (const usage of this.#uncounted(event, parameters)) reportUsage({ usage, response: { modelId: usage.model } });
 			});
 		} finally {
 			if (signal.aborted && !this.#hasStarted) await this.#start(send); // the agent may have got the answers
 		}
 		signal.throwIfAborted();
 		if (!end) throw new Error("the agent's stream has ended before its run");
-		return end;
+		if (end.type === "RUN_ERROR") return end;
+		const { outcome } = end;
+		for (const id of [...outcome?.pendingToolCallIds ?? [], ...(outcome?.interrupts ?? []).map((/** @type {Interrupt} */ each) => each.toolCallId)]) verdicts.delete(id);
+		await this.#close(verdicts, send);
+		return outcome?.interrupts ? { ...end, outcome: { ...outcome, interrupts: worded(outcome.interrupts, agent.messages) } } : end;
+	}
+
+	/** Ends the calls that were asked about, and have got no result from the agent. @param {Map<string | undefined, boolean>} verdicts @param {Send} send */
+	async #close(verdicts, send) {
+		const { agent } = this.#post;
+		for (const { call } of openCallsOf(agent.messages).filter((pair) => verdicts.has(pair.call.id))) {
+			const result = resultOf(call.id, verdicts.get(call.id) ? noResultText : notAllowedText);
+			agent.messages = withResults(agent.messages, (id) => id === call.id ? result : undefined);
+			await send(eventOf(result));
+			await this.#tools.board.showResult({ ...result, error: result.content });
+		}
+	}
+
+	/** Mastra's resumed run reports the tokens from before its interrupt again. @param {Json} end @param {Json} parameters @returns {Json[]} */
+	#uncounted({ usage = [], outcome }, { resume }) {
+		const counted = resume ? this.#counted : [];
+		if (this.#hasStarted) this.#counted = outcome?.interrupts?.some((/** @type {Interrupt} */ { metadata }) => metadata?.mastra) ? usage : [];
+		return usage.map((/** @type {Json} */ total) => {
+			const earlier = counted.find(({ provider, model }) => provider === total.provider && model === total.model);
+			const since = (/** @type {string} */ name) => total[name] >= earlier?.[name] ? total[name] - earlier?.[name] : total[name];
+			return { ...total, inputTokens: since("inputTokens"), outputTokens: since("outputTokens") };
+		});
 	}
 
 	/** The agent's own RUN_STARTED may repeat the whole input, which does not belong in the relay. @param {Send} send */
@@ -185,10 +248,8 @@ export class AgentReply {
 			this.#texts.add(id);
 			return send({ type: "text-start", id, event: await this.#hide(event) });
 		}
-		if (type === "SUBAGENT_FINISHED" && event.outcome?.interruptIds) {
-			const interruptIds = event.outcome.interruptIds.map((/** @type {string} */ each) => pagesIDOf(this.saved, each));
-			return send(await this.#hide({ ...event, outcome: { ...event.outcome, interruptIds } }));
-		}
+		if (type === "SUBAGENT_FINISHED" && event.outcome?.type === "suspended") return void this.#suspended.set(event.subagentRunId, event);
+		if (type === "SUBAGENT_STARTED" && this.#suspended.delete(event.subagentRunId)) return;
 		if (type === "TEXT_MESSAGE_END" && this.#texts.delete(id)) await send({ type: "text-end", id });
 		if (type === "TOOL_CALL_END" || type === "TOOL_CALL_RESULT") await sleep(0); // the agent must apply it before it is saved
 		const isJoined = type === "REASONING_MESSAGE_CONTENT" || type === "TOOL_CALL_ARGS";

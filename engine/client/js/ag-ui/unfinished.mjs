@@ -1,8 +1,8 @@
 // Knows what a run has left open, so that a stopped or broken run still passes AG-UI's verifier (R5124).
+import { openCallsOf, resultOf } from "./calls.mjs";
 
 /** @import { Json } from "../chat/wire.mjs" */
 
-const noResultText = "The call has no result. It may or may not have taken effect.";
 /** For each event that opens something: the event that closes it, and the member that names it. */
 const pairs = new Map([
 	["TEXT_MESSAGE_START", ["TEXT_MESSAGE_END", "messageId"]],
@@ -18,26 +18,8 @@ function keyOf({ type, toolCallId, messageId, stepName, subagentRunId }) {
 	return JSON.stringify([type.replace("SUBAGENT_FINISHED", "SUBAGENT_ERROR"), toolCallId ?? messageId ?? [stepName, subagentRunId]]);
 }
 
-/** Returns the calls that have no result. @param {Json[]} messages @returns {Json[]} */
-export function openCallsOf(messages) {
-	const answered = new Set(messages.map(({ toolCallId }) => toolCallId));
-	return messages.flatMap(({ toolCalls }) => toolCalls ?? []).filter(({ id }) => !answered.has(id));
-}
-
-/** A model refuses a prompt that follows a call without a result. @param {string} toolCallId */
-function noResultOf(toolCallId) {
-	return { id: `${toolCallId}-result`, role: "tool", toolCallId, content: noResultText };
-}
-
-/** Gives each open call a result, which must directly follow its message. @param {Json[]} messages @returns {Json[]} */
-export function cutOff(messages) {
-	const open = new Set(openCallsOf(messages));
-	return messages.flatMap((message) => {
-		/** @type {Json[]} */
-		const calls = message.toolCalls ?? [];
-		return [message, ...calls.filter((call) => open.has(call)).map(({ id }) => noResultOf(id))];
-	});
-}
+/** @param {Json} result a message @returns {Json} */
+export const eventOf = ({ id, ...result }) => ({ type: "TOOL_CALL_RESULT", messageId: id, ...result });
 
 export class Unfinished {
 	#earlier;
@@ -55,7 +37,7 @@ export class Unfinished {
 		const event = chunk.type === "text-start" ? chunk.event : chunk;
 		const { type, subagentRunId } = event;
 		this.#closers.delete(keyOf(event));
-		if (type === "RUN_STARTED") for (const { id } of this.#earlier) this.#expectResult(id);
+		if (type === "RUN_STARTED") for (const { call } of this.#earlier) this.#expectResult(call.id);
 		if (type === "TOOL_CALL_START") this.#expectResult(event.toolCallId, subagentRunId);
 		const [closer, name] = pairs.get(type) ?? [];
 		if (!closer) return;
@@ -69,8 +51,7 @@ export class Unfinished {
 
 	/** @param {string} toolCallId @param {string} [subagentRunId] */
 	#expectResult(toolCallId, subagentRunId) {
-		const { id, ...result } = noResultOf(toolCallId);
-		this.#expect({ type: "TOOL_CALL_RESULT", messageId: id, subagentRunId, ...result });
+		this.#expect({ ...eventOf(resultOf(toolCallId)), subagentRunId });
 	}
 
 	/** @param {Json} closer */

@@ -66,6 +66,14 @@ export class Worker {
 		return occupied;
 	}
 
+	/** Publishes the end of a run whose worker does not answer. @param {ListedSession} row @param {Post["attributes"]} attributes */
+	async endRun(row, attributes) {
+		const { sluice } = this.#shared;
+		const session = openSession(sluice, row.session, attributes, row.position?.epoch ?? 0);
+		endDeadRun(session, row);
+		await sluice.flush().finally(() => session.release());
+	}
+
 	/** @param {{wait?: number}} [options] */
 	async close(options = {}) {
 		checkOptions("close", options, (name) => name === "wait");

@@ -74,7 +74,7 @@ func runCases(t *testing.T, modules, cases, devtools string) {
 	relay := testrelay.SpawnKilled(t, settings()...)
 	argument := map[string]string{"root": root, "relay": relay.Addr, "devtools": devtools, "cases": cases, "only": os.Getenv("SLUICE_CASE")}
 	script := nodetest.Run(t, modules, argument, "../../chat/testdata/package_main.mjs",
-		"cases_rig.mjs", "cases_worker.mjs", "cases_agent.mjs", "cases_mastra.mjs", "cases_stack.mjs", cases)
+		"cases_rig.mjs", "cases_worker.mjs", "cases_agent.mjs", "cases_mastra.mjs", "cases_stack.mjs", "cases_posts.mjs", "cases_saved.mjs", cases)
 
 	var line string
 	for script.Next(&line); line != "done"; script.Next(&line) {

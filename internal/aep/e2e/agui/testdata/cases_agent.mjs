@@ -130,9 +130,13 @@ async function* reply(input) {
 	const { threadId, runId, messages, resume = [] } = input;
 	const answer = resume.find((/** @type {any} */ { status }) => status === "resolved");
 	if (answer) {
-		const { approved } = answer.payload;
+		const { approved, isSilent, isStuck } = answer.payload;
+		const isNested = answer.interruptId === "nested";
 		if (approved) logOf(threadId).refunds++;
-		yield result(answer.interruptId, approved ? "paid" : "denied");
+		if (isStuck) await logOf(threadId).gate.opened;
+		if (isNested) yield { type: "SUBAGENT_STARTED", subagentRunId: "clerk", name: "helper" };
+		if (!isSilent) yield { ...result(answer.interruptId, approved ? "paid" : "denied"), messageId: `${runId}-done` };
+		if (isNested) yield { type: "SUBAGENT_FINISHED", subagentRunId: "clerk" };
 		return yield* say(runId, [approved ? "Refunded." : "Not refunded."]);
 	}
 	const last = messages.at(-1);
@@ -141,12 +145,16 @@ async function* reply(input) {
 	if (command === "slow") return yield* slow(input);
 	if (command === "snapshot") return yield* snapshot(input);
 	if (command === "zone") return yield call(`${runId}-zone`, "timeZone", "{}");
+	if (command === "ask") {
+		yield call("c", "refund", '{"euros":5,"to":"bob"}');
+		return { type: "interrupt", interrupts: JSON.parse(euros) };
+	}
 	if (command !== "refund") return yield* say(runId, [`re: ${last.content}`]);
 	const id = chosenID ?? `${runId}-refund`;
-	yield call(id, "refund", `{"euros":${euros}}`);
+	yield { ...call(id, "refund", `{"euros":${euros}}`), parentMessageId: `${runId}-caller` };
 	if (chosenID) {
-		yield { type: "SUBAGENT_STARTED", subagentRunId: runId, name: "helper" };
-		yield { type: "SUBAGENT_FINISHED", subagentRunId: runId, outcome: { type: "suspended", interruptIds: [id] } };
+		yield { type: "SUBAGENT_STARTED", subagentRunId: "clerk", name: "helper" };
+		yield { type: "SUBAGENT_FINISHED", subagentRunId: "clerk", outcome: { type: "suspended", interruptIds: [id] } };
 	}
 	return { type: "interrupt", interrupts: [{ id, reason: "tool_call", toolCallId: id, message: `Refund ${euros} euros?`, metadata: { euros: Number(euros) } }] };
 }

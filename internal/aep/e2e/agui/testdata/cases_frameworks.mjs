@@ -28,7 +28,7 @@ const agents = { default: scripted, mastra };
 const settings = { agents, hasCopilotKit: true };
 const workers = await Promise.all([Worker.start(settings), Worker.start(settings)]);
 const [one, two] = workers;
-const withMastra = { name: "mastra", workers, tokens: 300 }; // its resumed run reports the first run's tokens again
+const withMastra = { name: "mastra", workers };
 const stacks = [
 	casesOf({ label: "CopilotKit", front: copilot, workers, settings }),
 	casesOf({ label: "Mastra, plain", front: plain, settings: { agents }, ...withMastra }),

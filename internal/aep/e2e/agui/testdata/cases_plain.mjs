@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { HttpAgent } from "@ag-ui/client";
 import { connect } from "@sluice-relay/client";
 import { logOf, proceed, scripted } from "./cases_agent.mjs";
+import { postsOf } from "./cases_posts.mjs";
 import { approval, eventsOf, impatient, inThreads, linesOf, plain, questionOf, relay, savedOf, staff, textOf, until, whole, withoutRelay, Worker } from "./cases_rig.mjs";
 import { casesOf } from "./cases_stack.mjs";
 
@@ -23,7 +24,7 @@ function joined(events) {
 
 /** Has the agent repeat two prompts, checks that every tab keeps them, and returns the relay's events. @param {Worker} worker @param {string} id */
 async function repeatPrompts(worker, id) {
-	const page = plain(worker, id);
+	const page = plain(worker, id, { name: "lenient" });
 	await page.send("snapshot first-secret");
 	await page.send("snapshot second-secret");
 	for (const tab of [page, await plain(worker, id).open()]) {
@@ -43,14 +44,14 @@ async function startDoomed(id) {
 	return doomed;
 }
 
-export const together = { ...stack.together, ...stack.ofFront, ...inThreads({
+export const together = { ...stack.together, ...stack.ofFront, ...postsOf(one, two, watchful), ...inThreads({
 	async "every kind of event arrives as it does from the agent, with a result of 2 MiB"(id) {
 		const messages = [{ id: "u", role: /** @type {const} */ ("user"), content: "everything" }];
 		const direct = new HttpAgent({ url: scripted, threadId: id, initialMessages: messages });
 		/** @type {object[]} */
 		const events = [];
 		await direct.runAgent({ runId: "run" }, { onEvent: ({ event }) => void events.push(event) });
-		const through = plain(one, id);
+		const through = plain(one, id, { name: "lenient" });
 		through.setMessages(messages);
 		await through.go({ runId: "run" });
 		assert.deepEqual(joined(through.events), joined(events));
@@ -158,12 +159,13 @@ export const together = { ...stack.together, ...stack.ofFront, ...inThreads({
 	},
 
 	async "small posts cannot grow a thread without end"(id) {
-		const page = plain(one, id);
 		const ends = [];
 		for (let count = 0; count < 9; count++) {
-			page.setMessages([{ id: `large-${count}`, role: "user", content: "x".repeat(4_000_000) }]);
-			await page.send("hi");
-			ends.push(page.events.at(-1).code);
+			const messages = ["x".repeat(4_000_000), "hi"].map((content) => ({ id: crypto.randomUUID(), role: "user", content }));
+			const body = JSON.stringify({ threadId: id, runId: "run", messages, tools: [], context: [] });
+			// AG-UI's client takes no snapshot of this size.
+			const response = await fetch(`${one.url}/plain/default`, { method: "POST", headers: { user: "alice", "content-type": "application/json" }, body });
+			ends.push(/"code":"(\d+)"/.exec((await response.text()).slice(-200))?.[1]);
 		}
 		assert.deepEqual(ends, [...Array(8), "413"]);
 	},
@@ -175,9 +177,9 @@ export const together = { ...stack.together, ...stack.ofFront, ...inThreads({
 		await page.approve();
 		logOf(id).isDown = false;
 		assert.equal(page.events.at(-1).type, "RUN_ERROR");
-		const again = await plain(two, id).open();
-		await again.approve();
-		assert.deepEqual([textOf(again), logOf(id).refunds], ["Refunded.", 1]);
+		assert.deepEqual((await plain(two, id).open()).pendingInterrupts, page.pendingInterrupts);
+		await page.approve();
+		assert.deepEqual([textOf(page), linesOf(page, "tool"), logOf(id).refunds], ["Refunded.", ["paid"], 1]);
 	},
 
 	async "after staff have stopped a run, the next one cancels their interrupt"(id) {

@@ -33,6 +33,9 @@ db.exec("PRAGMA journal_mode = WAL; CREATE TABLE threads (id PRIMARY KEY, json)"
 /** Returns a thread's saved text, or "". @param {string} id */
 export const savedOf = (id) => String(db.prepare("SELECT json FROM threads WHERE id = ?").get(id)?.json ?? "");
 
+/** @param {string} id @param {object} thread */
+export const save = (id, thread) => db.prepare("INSERT INTO threads VALUES (?, ?)").run(id, JSON.stringify(thread));
+
 /** @param {() => unknown} condition */
 export async function until(condition) {
 	for (const start = performance.now(); !await condition(); await sleep(20)) {
@@ -134,7 +137,13 @@ export function drive(page, { go, join, stop }) {
 		open: () => join().then(() => page),
 		startSlow: () => halfway(page.send(`slow ${page.threadId}`)),
 		joinSlow: () => halfway(join()),
-		approve: () => go(approval(page.pendingInterrupts[0])),
+		/** As CopilotKit's useInterrupt does, it posts the answer as the call's result too. @param {object} payload */
+		answer(payload) {
+			const [{ id, reason, toolCallId }] = page.pendingInterrupts;
+			if (reason === "tool_call") page.addMessage({ id: crypto.randomUUID(), role: "tool", toolCallId, content: JSON.stringify(payload) });
+			return go({ resume: [{ interruptId: id, status: "resolved", payload }] });
+		},
+		approve: () => page.answer({ approved: true }),
 		leave: () => page.abortController.abort(),
 	});
 }

@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { connect } from "@sluice-relay/client";
 import { logOf, proceed } from "./cases_agent.mjs";
-import { approval, firstHalf, inThreads, linesOf, plain, questionOf, relay, rowOf, staff, textOf, until, whole, withoutRelay, Worker } from "./cases_rig.mjs";
+import { approval, eventsOf, firstHalf, inThreads, linesOf, plain, questionOf, relay, rowOf, staff, textOf, until, whole, withoutRelay, Worker } from "./cases_rig.mjs";
 
 /** @import { OpenTab } from "./cases_rig.mjs" */
 
 /**
- * `settings` are for the workers that a case ends. `tokens` is the input that the agent reports for a run and its resumption.
- * @param {{label: string, front: OpenTab, name?: string, workers: Worker[], settings?: object, tokens?: number}} stack
+ * `settings` are for the workers that a case ends.
+ * @param {{label: string, front: OpenTab, name?: string, workers: Worker[], settings?: object}} stack
  */
-export function casesOf({ label, front, name, workers: [one, two], settings, tokens = 200 }) {
+export function casesOf({ label, front, name, workers: [one, two], settings }) {
 	/** @type {OpenTab} */
 	const tab = async (worker, id, more) => front(worker, id, { name, ...more });
 	/** @type {OpenTab} */
@@ -80,7 +80,8 @@ export function casesOf({ label, front, name, workers: [one, two], settings, tok
 			assert.deepEqual([textOf(page), page.pendingInterrupts, logOf(id).refunds], ["Refunded.", [], 1]);
 			assert.equal(page.events.filter((/** @type {any} */ { type }) => type === "RUN_STARTED").length, 1);
 			assert.equal(own.events.at(-1).type, "RUN_ERROR");
-			assert.equal((await rowOf(id)).usage.input_tokens, tokens);
+			assert.equal((await rowOf(id)).usage.input_tokens, 200);
+			assert.match((await eventsOf(id, 1)).find(({ type }) => type === "attention.requested").data.prompt, /500/);
 		},
 
 		async "Bob cannot read Alice's thread"(id) {

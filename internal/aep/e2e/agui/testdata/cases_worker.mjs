@@ -29,9 +29,9 @@ const threads = new Threads({ token: "token-of-the-server", agent: "chat", load,
 
 /** Staff decide large refunds. All other interrupts go to the user's page. @param {any[]} interrupts @param {any} turn */
 async function answer([{ id, message, toolCallId, metadata }], { ask }) {
-	const euros = metadata.euros ?? metadata.mastra.args.euros;
+	const euros = metadata?.euros ?? metadata?.mastra?.args.euros ?? 0;
 	if (euros <= 100) return undefined;
-	const { allowed } = await ask(message ?? `Refund ${euros} euros?`, { from: ["support"], addressed: true, toolCallId });
+	const { allowed } = await ask(message, { from: ["support"], addressed: true, toolCallId });
 	return [{ interruptId: id, status: "resolved", payload: { approved: allowed } }];
 }
 
@@ -42,7 +42,8 @@ const userOf = (request) => request.headers.get("user");
 const routes = {
 	plain: getRequestListener((request) => {
 		const name = new URL(request.url).pathname.split("/")[2];
-		return respond(threads, request, { owner: userOf(request), agent: new HttpAgent({ url: agents[name] }), answer: hasStaff ? answer : undefined });
+		const lenient = name === "lenient" && { allowEditedArgs: true, keepRawEvents: true };
+		return respond(threads, request, { owner: userOf(request), agent: new HttpAgent({ url: agents[name] ?? agents.default }), answer: hasStaff ? answer : undefined, ...lenient });
 	}, { overrideGlobalObjects: false }),
 };
 
