@@ -95,6 +95,8 @@ export interface RunRequest {
 export type Answerer = (interrupts: Interrupt[], run: {
 	/** Asks as `Session.ask` does, in this run. With `toolCallId`, the board shows the question with that call. */
 	ask: (prompt: string, options?: Omit<AskOptions, "run" | "cause" | "signal" | "key" | "wait" | "repeatable"> & { toolCallId?: string }) => Promise<Answer>;
+	/** A copy of the thread's messages, with the calls that the interrupts name. */
+	messages: any[];
 	/** Aborts on Stop, at the end of `close`'s wait, and when this worker has lost the run. */
 	signal: AbortSignal;
 }) => ResumeEntry[] | undefined | PromiseLike<ResumeEntry[] | undefined>;

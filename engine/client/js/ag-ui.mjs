@@ -7,7 +7,7 @@ import { Refusal } from "./chat/format.mjs";
 import { atMost, sleep } from "./chat/signals.mjs";
 import { heartbeatIntervalOf } from "./chat/silence.mjs";
 import { checkOptions, demand, lookUp } from "./chat/wire.mjs";
-import { defaultWait, Worker } from "./chat/worker.mjs";
+import { closingText, defaultWait, Worker } from "./chat/worker.mjs";
 import { connect } from "./client.mjs";
 
 /** @import * as api from "./ag-ui.mjs" */
@@ -169,7 +169,7 @@ export class Threads {
 		try {
 			yield* first;
 			for await (const event of eventsOf({ sluice: this.#sluice, session, interval: this.#interval }, messages, run, signal)) {
-				if (event.type === "RUN_ERROR" && event.code !== "503" && interrupts.length > 0) yield* this.#afterAnswer(session, run);
+				if (event.type === "RUN_ERROR" && event.message !== closingText && interrupts.length > 0) yield* this.#afterAnswer(session, run);
 				yield event;
 			}
 		} finally {

@@ -157,12 +157,13 @@ export class AgentReply {
 
 	/** @param {Interrupt[] | undefined} interrupts @param {Turn} turn @returns {Promise<ResumeEntry[] | undefined>} */
 	async #answer(interrupts, { ask, signal }) {
-		const { answer } = this.#post;
+		const { answer, agent } = this.#post;
 		if (!interrupts || !answer) return undefined;
 		await this.#tools.checkpoint(); // the worker may die while it waits
 		// Mastra names a call that it has not sent, and ask would wait for that call without end.
 		const knownOf = (/** @type {string | undefined} */ id) => this.#tools.board.hasCall(id) ? id : undefined;
-		return answer(interrupts, { ask: (prompt, options) => ask(prompt, { ...options, toolCallId: knownOf(options?.toolCallId) }), signal });
+		const messages = structuredClone(agent.messages);
+		return answer(interrupts, { ask: (prompt, options) => ask(prompt, { ...options, toolCallId: knownOf(options?.toolCallId) }), messages, signal });
 	}
 
 	/** Calls the agent once, and returns its last event. @param {Json} parameters @param {Interrupt[]} asked those that it resumes @param {Turn} turn @param {Send} send @returns {Promise<Json>} */
