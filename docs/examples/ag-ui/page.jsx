@@ -1,6 +1,7 @@
-import { CopilotChat, CopilotChatAssistantMessage, CopilotKitProvider, useAgent, useInterrupt } from "@copilotkit/react-core/v2";
-import { useEffect, useState } from "react";
+import { CopilotChat, CopilotChatAssistantMessage, CopilotKitProvider, useAgent } from "@copilotkit/react-core/v2";
+import { useEffect, useRef, useState } from "react";
 import { createRoot } from "react-dom/client";
+import { useQuestions } from "./questions.jsx";
 
 // With rehype-harden 1.1.12, CopilotKit's Markdown stays at a paragraph's first word unless each text gets a new key.
 const { MarkdownRenderer } = CopilotChatAssistantMessage;
@@ -8,44 +9,18 @@ const { MarkdownRenderer } = CopilotChatAssistantMessage;
 const Markdown = (props) => <MarkdownRenderer key={props.content} mode="static" {...props} />;
 const messageView = { assistantMessage: { markdownRenderer: Markdown } };
 
-/** @param {{text?: string, resolve: (payload: {approved: boolean}) => unknown}} props */
-function Question({ text, resolve }) {
-	// The second half of a double click must not answer a question that has just appeared.
-	const [isSettling, setSettling] = useState(true);
-	useEffect(() => {
-		const timer = setTimeout(() => setSettling(false), 700);
-		return () => clearTimeout(timer);
-	}, []);
-
-	const [choice, setChoice] = useState("");
-	/** @param {string} label */
-	function choose(label) {
-		setChoice(label);
-		resolve({ approved: label === "Allow" });
-	}
-	return <p className="question">
-		{text}
-		{["Allow", "Deny"].map((label) => <button key={label} disabled={isSettling || choice !== ""} aria-pressed={choice === label} onClick={() => choose(label)}>{label}</button>)}
-	</p>;
-}
+/** @typedef {{text: string, isWait?: boolean}} Problem It goes when the user types or answers. A wait also ends with the run that caused it. */
+const askedFirst = { text: "Answer the question first.", isWait: true };
 
 /** @param {{threadId: string}} props */
 function Chat({ threadId }) {
-	// The run goes on once each interrupt has an answer. CopilotKit forgets the answers when a run starts or is replayed.
 	const { agent } = useAgent();
-	const [runs, setRuns] = useState(0);
-	useEffect(() => agent.subscribe({ onRunStartedEvent: () => setRuns((old) => old + 1) }).unsubscribe, [agent]);
-	useInterrupt({
-		render: ({ interrupts, resolve }) => <>
-			{interrupts.map(({ id, message }) => <Question key={`${runs} ${id}`} text={message} resolve={(payload) => resolve(payload, id)} />)}
-		</>,
-	});
+	const [problem, setProblem] = useState(/** @type {Problem | undefined} */ (undefined));
 
 	// CopilotChat connects when it is mounted, so a new key reconnects it. The input box's text must outlive that.
 	const [key, setKey] = useState(0);
 	const [isBehind, setBehind] = useState(false);
 	const [draft, setDraft] = useState("");
-	const [problem, setProblem] = useState("");
 	useEffect(() => {
 		if (!isBehind) return undefined;
 		const timer = setTimeout(() => {
@@ -55,27 +30,64 @@ function Chat({ threadId }) {
 		return () => clearTimeout(timer);
 	}, [isBehind]);
 
-	/** @param {any} failure CopilotKit's type for it is mixed with that of a div's onError. */
-	function onError({ error, code, context }) {
-		const isFromRun = code === "agent_run_error_event";
-		if (isFromRun || error.status < 500) setProblem(error.message);
-		if (isFromRun && !context.runtimeErrorCode) return; // only a refusal, such as 409, means that this tab is behind
-		setBehind(true);
+	// A prompt whose run has not started goes back into the input box.
+	const unsent = useRef(/** @type {{id: string, content?: unknown} | undefined} */ (undefined));
+	function takeBack() {
+		const prompt = unsent.current;
+		unsent.current = undefined;
+		if (!prompt) return false;
+		agent.setMessages(agent.messages.filter(({ id }) => id !== prompt.id));
+		setDraft((typed) => typed || String(prompt.content));
+		return true;
+	}
 
-		// Reconnecting removes a prompt that the server has not saved.
-		const last = agent.messages.at(-1);
-		const prompt = last?.role === "user" && typeof last.content === "string" ? last.content : "";
-		if (isFromRun || code === "agent_run_failed") setDraft((typed) => typed || prompt);
+	useEffect(() => agent.subscribe({
+		onNewMessage({ message }) {
+			if (message.role === "user") unsent.current = message;
+		},
+		onRunStartedEvent() {
+			unsent.current = undefined;
+		},
+		onRunFinishedEvent({ outcome }) {
+			setProblem((old) => !old?.isWait ? old : outcome === "interrupt" ? askedFirst : undefined);
+		},
+		onRunErrorEvent({ event: { code, message } }) {
+			if (code === "abort") return; // this page has left the run
+			const isRefused = takeBack();
+			setProblem({ text: message, isWait: code === "503" || (code === "409" && isRefused) });
+			if (code) setBehind(true); // only a refusal, such as 409, means that this tab is behind
+		},
+	}).unsubscribe, [agent]);
+
+	useQuestions({
+		onAnswer: () => setProblem(undefined),
+		onExpired() {
+			setProblem({ text: "That question has expired." });
+			setBehind(true);
+		},
+	});
+
+	/** Handles a request that has failed. @param {any} failure CopilotKit's type for it is mixed with that of a div's onError. */
+	function onError({ error, code }) {
+		if (code === "agent_run_error_event") return;
+		// AG-UI's client posts no prompt while it knows of a question, which another tab may have answered.
+		if (takeBack() && agent.pendingInterrupts.length > 0) setProblem(askedFirst);
+		else if (error.status < 500) setProblem({ text: error.message });
+		setBehind(true);
 	}
 
 	/** @param {string} text */
 	function onChange(text) {
 		setDraft(text);
-		setProblem("");
+		setProblem(undefined);
 	}
 
+	const hasNoReply = !agent.isRunning && !unsent.current && agent.messages.at(-1)?.role === "user";
 	return <>
-		<p role="alert">{problem || (isBehind && "Reconnecting…")}</p>
+		<header>
+			<p role="alert">{problem?.text ?? (isBehind ? "Reconnecting…" : hasNoReply && "Your last message got no reply.")}</p>
+			<a href=".">New chat</a>
+		</header>
 		<CopilotChat key={key} threadId={threadId} onError={onError} input={{ value: draft, onChange }} messageView={messageView} />
 	</>;
 }

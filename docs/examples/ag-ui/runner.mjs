@@ -7,7 +7,7 @@ import { finalize, from } from "rxjs";
 
 /** Threads refuses an empty owner, so a runtime without `identifyUser` reaches no thread. */
 export class SluiceRunner extends AgentRunner {
-	/** @param {Threads} threads @param {Pick<RunRequest, "answer" | "waitUntil">} [options] */
+	/** @param {Threads} threads @param {Pick<RunRequest, "answer" | "allowEditedArgs" | "keepRawEvents" | "waitUntil">} [options] */
 	constructor(threads, options) {
 		super();
 		this.threads = threads;

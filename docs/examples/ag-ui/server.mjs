@@ -5,6 +5,7 @@ import { serve } from "@hono/node-server";
 import { serveStatic } from "@hono/node-server/serve-static";
 import { Threads } from "@sluice-relay/client/ag-ui";
 import { Hono } from "hono";
+import { needsStaff, questionOf } from "./approvals.mjs";
 import { checkPost, respond } from "./route.mjs";
 import { SluiceRunner } from "./runner.mjs";
 import { agentFor, guard, load, update, userOf } from "./stand-ins.mjs";
@@ -14,10 +15,11 @@ const token = () => readFileSync("server.token", "utf8").trim();
 const threads = new Threads({ url, token, agent: "chat", load, update, publishPrompts: true });
 
 /** @type {import("@sluice-relay/client/ag-ui").Answerer} */
-const answer = async (interrupts, { ask }) => {
-	if (interrupts.every(({ metadata }) => typeof metadata?.euros === "number" && metadata.euros <= 100)) return undefined; // the user decides
-	return Promise.all(interrupts.map(async ({ id, message, toolCallId }) => {
-		const { allowed } = await ask(message ?? "Allow?", { from: ["support"], addressed: true, toolCallId });
+const answer = async (interrupts, { ask, messages }) => {
+	if (!interrupts.some(({ metadata }) => needsStaff(metadata?.euros))) return undefined; // the user decides
+	return Promise.all(interrupts.map(async (interrupt) => {
+		const { id, toolCallId } = interrupt;
+		const { allowed } = await ask(questionOf(interrupt, messages), { from: ["support"], addressed: true, toolCallId });
 		return { interruptId: id, status: "resolved", payload: { approved: allowed } };
 	}));
 };

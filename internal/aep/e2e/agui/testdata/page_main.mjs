@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { addWorker, hold, install, killWorker, options, patience, payments, say, site, workers } from "./page_site.mjs";
+import { addWorker, breakAgent, hold, install, killWorker, options, patience, payments, say, site, workers } from "./page_site.mjs";
 
 /** @import { Page } from "playwright-core" */
 
@@ -47,7 +47,7 @@ function shows(page, ...want) {
 
 /** @param {Page} page */
 async function messagesOf(page) {
-	const texts = await page.getByTestId(/^copilot-(user|assistant)-message$/).allInnerTexts();
+	const texts = await page.getByTestId(/^copilot-(user|assistant)-message$/).filter({ hasNot: page.locator(".call") }).allInnerTexts();
 	return texts.map((text) => text.trim()).filter(Boolean);
 }
 
@@ -57,6 +57,10 @@ const isIdle = (page) => page.locator('[data-copilot-running="false"]').waitFor(
 const box = (page) => page.getByTestId("copilot-chat-textarea");
 /** @param {Page} page */
 const allow = (page) => page.getByRole("button", { name: "Allow" });
+/** Waits until the top of the page says this, or nothing. @param {Page} page @param {string} text */
+const warns = (page, text) => becomes(() => page.locator("header [role=alert]").innerText(), text);
+/** Waits until the last call has this result. @param {Page} page @param {string} text */
+const hasResult = (page, text) => becomes(() => page.locator(".call p").last().innerText(), text);
 /** @param {Page} page @param {string} name */
 const photograph = (page, name) => page.screenshot({ path: `${options.shots}/${name}.png` });
 
@@ -134,12 +138,12 @@ workers.reverse();
 await send(second, "too early");
 await shows(second, "four HOLD five", "four");
 assert.equal(await box(second).inputValue(), "too early");
+await warns(second, "This chat is still replying.");
 await photograph(second, "refused");
 
 say("Stop on another worker ends the reply in both tabs");
-await box(second).fill("");
 await second.getByTestId("copilot-send-button").click();
-await Promise.all([isIdle(first), isIdle(second)]);
+await Promise.all([isIdle(first), isIdle(second), warns(second, "")]);
 hold(false);
 await send(first, "six");
 await shows(first, "four HOLD five", "four", "six", "six");
@@ -150,9 +154,32 @@ await allow(first).waitFor();
 await killWorker();
 await open(second);
 await allow(second).waitFor();
-await photograph(second, "approval");
+assert.equal(await second.locator(".question p").innerText(), 'Refund 5 euros?\nrefund {"euros":5}');
+
+say("a prompt waits for the question's answer");
+await send(first, "thanks");
+await warns(first, "Answer the question first.");
+await first.waitForResponse(/connect$/);
+await isIdle(first);
+assert.equal(await box(first).inputValue(), "thanks");
+await photograph(first, "approval");
+
+say("a click that reaches neither the site nor the agent is asked for again");
+const lost = first.getByText("Your answer was lost.");
+site.isDown = true;
+await allow(first).click();
+await warns(first, "Reconnecting…");
+site.isDown = false;
+await lost.waitFor();
+breakAgent(true);
+await allow(first).click();
+await warns(first, "The reply has failed.");
+await lost.waitFor();
+await photograph(first, "lost-click");
+breakAgent(false);
 await allow(first).click();
 await shows(first, "refund 5", "Refunded 5 euros.");
+await Promise.all([warns(first, ""), hasResult(first, "Refunded 5 euros.")]);
 await isIdle(first);
 await allow(second).click();
 await second.getByRole("alert").getByText("no longer open").waitFor();
@@ -164,11 +191,33 @@ say("staff approve a large refund, and the user cannot");
 const { connect } = await import(`${options.root}/engine/client/js/client.mjs`);
 const support = connect({ url: options.relay, token: options.support });
 const questions = async () => (await support.sessions({ filter: { session: threadId } })).sessions[0].questions ?? [];
-await send(first, "refund 500");
-await becomes(async () => (await questions()).length, 1);
-assert.equal(await allow(first).count(), 0);
-await support.command(threadId, "control.attention.respond", { answer: { option: "allow" } }, { question: (await questions())[0] });
-await shows(first, "refund 500", "Refunded 500 euros.");
+for (const euros of [500, 600]) { // a subagent asks for the second
+	await send(first, `refund ${euros}`);
+	await becomes(async () => (await questions()).length, 1);
+	await hasResult(first, "Staff must approve this refund.");
+	assert.equal(await allow(first).count(), 0);
+	await photograph(first, "staff");
+	const [question] = await questions();
+	assert.equal(question.data.prompt, `Refund ${euros} euros?\nrefund {"euros":${euros}}`);
+	await support.command(threadId, "control.attention.respond", { answer: { option: "allow" } }, { question });
+	await shows(first, `refund ${euros}`, `Refunded ${euros} euros.`);
+	await isIdle(first);
+	await warns(first, "");
+}
+
+say("an expired question says so, and the thread goes on");
+await send(first, "refund 7");
+await allow(first).click();
+await warns(first, "That question has expired.");
+await allow(first).waitFor({ state: "detached" });
+
+say("a failed reply says so, also after a reload");
+breakAgent(true);
+await send(first, "anybody there?");
+await warns(first, "The reply has failed.");
+breakAgent(false);
+await open(first);
+await warns(first, "Your last message got no reply.");
 
 say("a reply whose worker is killed shows as interrupted, and the thread goes on");
 await addWorker();
@@ -180,7 +229,29 @@ await first.getByRole("alert").getByText("interrupted").waitFor();
 await send(first, "nine");
 await shows(first, "nine", "nine");
 
-assert.deepEqual(payments.splice(0), ["paid 5 euros to alice", "paid 500 euros to alice"]);
+say("Stop ends a dead worker's reply");
+await addWorker();
+await send(first, "ten HOLD eleven");
+await shows(first, "ten HOLD eleven", "ten");
+await killWorker();
+await open(first);
+const [stopped] = await Promise.all([first.waitForResponse(/\/stop\//), first.getByRole("button", { name: "Stop" }).click()]);
+assert.equal((await stopped.json()).stopped, true);
+
+say("after a worker dies just after Allow, the page says that the call may have taken effect, and can send");
+await addWorker();
+await send(first, "refund 8");
+await allow(first).click();
+await becomes(() => payments.at(-1), "paid 8 euros to alice");
+await killWorker();
+hold(false);
+await warns(first, "The reply was interrupted.");
+await hasResult(first, "The call has no result. It may or may not have taken effect.");
+await photograph(first, "interrupted");
+await send(first, "twelve");
+await shows(first, "twelve", "twelve");
+await warns(first, "");
+assert.deepEqual(payments.splice(0), [5, 500, 600, 8].map((euros) => `paid ${euros} euros to alice`));
 
 /** @param {string} question @param {string} name */
 const press = (question, name) => first.locator(".question", { hasText: question }).getByRole("button", { name }).click();
@@ -224,6 +295,11 @@ await send(first, "[[null]]");
 const isForStaff = (/** @type {import("@sluice-relay/client").Event} */ { data }) => String(data?.for) === "support";
 await becomes(async () => (await questions()).some(isForStaff), true);
 assert.equal(await allow(first).count(), 0);
+
+say("a user starts a new thread");
+await Promise.all([first.waitForResponse(/connect$/), first.getByRole("link", { name: "New chat" }).click()]);
+await send(first, "anew");
+await becomes(() => messagesOf(first), ["anew", "anew"]);
 
 assert.deepEqual(foreign, []);
 say("passed");

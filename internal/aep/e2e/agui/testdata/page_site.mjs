@@ -17,11 +17,14 @@ export const say = (line) => console.log(JSON.stringify(line));
 // The Go test gives up on a silent script, but each wait has its own limit.
 setInterval(say, 10_000, "busy").unref();
 
-/** Makes replies wait before the word HOLD, or lets them go on. @param {boolean} isHeld */
-export function hold(isHeld) {
-	if (isHeld) fs.writeFileSync("app/hold", "");
-	else fs.rmSync("app/hold");
-}
+/** @param {string} name @returns {(isOn: boolean) => void} */
+const switchOf = (name) => (isOn) => isOn ? fs.writeFileSync(`app/${name}`, "") : fs.rmSync(`app/${name}`);
+
+/** Makes replies wait before the word HOLD and after a payment, or lets them go on. */
+export const hold = switchOf("hold");
+
+/** Makes the agent fail before it starts, or mends it. */
+export const breakAgent = switchOf("broken");
 
 /** @param {string} file @param {string} before @param {string} after */
 function edit(file, before, after) {
@@ -40,14 +43,28 @@ const askInRounds = `if (text.startsWith("[")) {
 	return;
 }`;
 
+/** A subagent asks for the refund of 600 euros, and goes on under its ID. */
+const clerk = {
+	start: 'if (text === "refund 600") yield { type: EventType.SUBAGENT_STARTED, subagentRunId: "clerk", name: "clerk" };',
+	suspend: 'if (euros === 600) yield { type: EventType.SUBAGENT_FINISHED, subagentRunId: "clerk", outcome: { type: "suspended", interruptIds: [id] } };',
+	finish: 'if (euros === 600) yield { type: EventType.SUBAGENT_FINISHED, subagentRunId: "clerk" };',
+};
+
 export function install() {
 	const client = "app/node_modules/@sluice-relay/client";
 	fs.cpSync(`${options.root}/docs/examples/ag-ui`, "app", { recursive: true });
 	fs.mkdirSync(client, { recursive: true });
 	execSync(`"${options.root}/.ci/packaging/npm" 0.0.0 . && tar -xzf sluice-relay-client-0.0.0.tgz --strip-components=1 -C ${client}`);
 	fs.writeFileSync("app/server.token", `${options.server}\n`);
-	edit("app/stand-ins.mjs", "await sleep(50);", 'do await sleep(50); while (delta === " HOLD" && process.getBuiltinModule("fs").existsSync("hold"));');
-	edit("app/stand-ins.mjs", "if (answer) {", `${askInRounds} if (answer) {`);
+	edit("app/stand-ins.mjs", "await sleep(50);", 'do await sleep(50); while (delta === " HOLD" && existsSync("hold"));');
+	/** @param {string} place @param {string} code */
+	const insert = (place, code) => edit("app/stand-ins.mjs", place, `${code} ${place}`);
+	insert("import { DatabaseSync }", 'import { existsSync } from "node:fs";');
+	insert("yield { type: EventType.RUN_STARTED", 'if (existsSync("broken")) throw new Error("the agent is down");');
+	insert("if (answer) {", `${askInRounds} ${clerk.start}`);
+	insert("yield { type: EventType.TOOL_CALL_RESULT", `while (existsSync("hold")) await sleep(50); ${clerk.finish}`);
+	insert('yield { type: EventType.RUN_FINISHED, threadId, runId, outcome: { type: "interrupt"', clerk.suspend);
+	insert("metadata: { euros } };", "expiresAt: euros === 7 ? new Date().toISOString() : undefined,");
 	edit("app/server.mjs", "new Threads({", "new Threads({ interruptAfter: 12_000,");
 	edit("app/server.mjs", 'process.once("SIGTERM"', 'process.once("disconnect", () => process.exit());\nprocess.once("SIGTERM"');
 	say("bundling"); // no timer runs meanwhile
