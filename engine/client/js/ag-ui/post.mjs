@@ -33,9 +33,11 @@ export function withPost(thread, input) {
 /** Returns the messages that may count, once each. Only the agent makes calls. @param {Input} input @returns {Json[]} */
 function postedOf({ messages }) {
 	const posted = new Map();
-	for (const { toolCalls: _, toolCallId, ...message } of messages) {
-		if (message.role === "tool") posted.set(message.id, { ...message, toolCallId });
-		if (message.role === "user" || message.role === "assistant") posted.set(message.id, message);
+	for (const message of messages.filter(({ role }) => ["user", "assistant", "tool"].includes(role))) {
+		const copy = { ...message };
+		delete copy.toolCalls;
+		if (copy.role !== "tool") delete copy.toolCallId;
+		posted.set(copy.id, copy);
 	}
 	return [...posted.values()];
 }

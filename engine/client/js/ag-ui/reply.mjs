@@ -181,8 +181,8 @@ export class AgentReply {
 		signal.throwIfAborted();
 		try {
 			await callAgent(agent, parameters, signal, async (sent) => {
-				const { rawEvent: _, ...bare } = sent;
-				const event = keepRawEvents ? sent : bare;
+				const event = { ...sent };
+				if (!keepRawEvents) delete event.rawEvent;
 				if (event.type === "RAW" && !keepRawEvents) return;
 				if (event.type === "RUN_STARTED") return this.#start(send);
 				if (event.type === "TOOL_CALL_RESULT") verdicts.delete(event.toolCallId);
@@ -204,14 +204,19 @@ export class AgentReply {
 		return outcome?.interrupts ? { ...end, outcome: { ...outcome, interrupts: worded(outcome.interrupts, agent.messages) } } : end;
 	}
 
-	/** Ends the calls that were asked about, and have got no result from the agent. @param {Map<string | undefined, boolean>} verdicts @param {Send} send */
+	/** Ends the calls that were asked about, and have got no TOOL_CALL_RESULT. The agent's snapshot may have had one. @param {Map<string | undefined, boolean>} verdicts @param {Send} send */
 	async #close(verdicts, send) {
 		const { agent } = this.#post;
-		for (const { call } of openCallsOf(agent.messages).filter((pair) => verdicts.has(pair.call.id))) {
-			const result = resultOf(call.id, verdicts.get(call.id) ? noResultText : notAllowedText);
-			agent.messages = withResults(agent.messages, (id) => id === call.id ? result : undefined);
-			await send(eventOf(result));
-			await this.#tools.board.showResult({ ...result, error: result.content });
+		for (const [id, isAllowed] of verdicts) {
+			if (id === undefined) continue;
+			const isOpen = openCallsOf(agent.messages).some(({ call }) => call.id === id);
+			const result = resultOf(id, isAllowed ? noResultText : notAllowedText);
+			if (isOpen) {
+				agent.messages = withResults(agent.messages, (each) => each === id ? result : undefined);
+				await send(eventOf(result));
+			}
+			const inSnapshot = isOpen ? undefined : agent.messages.findLast(({ toolCallId }) => toolCallId === id);
+			await this.#tools.board.showResult(inSnapshot ?? { ...result, error: result.content });
 		}
 	}
 

@@ -130,11 +130,12 @@ async function* reply(input) {
 	const { threadId, runId, messages, resume = [] } = input;
 	const answer = resume.find((/** @type {any} */ { status }) => status === "resolved");
 	if (answer) {
-		const { approved, isSilent, isStuck } = answer.payload;
+		const { approved, isSilent, isStuck, result: content } = answer.payload;
 		const isNested = answer.interruptId === "nested";
 		if (approved) logOf(threadId).refunds++;
 		if (isStuck) await logOf(threadId).gate.opened;
 		if (isNested) yield { type: "SUBAGENT_STARTED", subagentRunId: "clerk", name: "helper" };
+		if (content) yield { type: "MESSAGES_SNAPSHOT", messages: [...messages, { id: `${runId}-done`, role: "tool", toolCallId: answer.interruptId, content }] };
 		if (!isSilent) yield { ...result(answer.interruptId, approved ? "paid" : "denied"), messageId: `${runId}-done` };
 		if (isNested) yield { type: "SUBAGENT_FINISHED", subagentRunId: "clerk" };
 		return yield* say(runId, [approved ? "Refunded." : "Not refunded."]);

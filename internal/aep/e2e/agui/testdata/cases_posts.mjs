@@ -65,14 +65,14 @@ export const postsOf = (one, two, watchful) => inThreads({
 		assert.deepEqual(await boardOf(id, 6), ["paid", "tool.denied", "paid"]);
 	},
 
-	async "a call is closed if the agent sends no result after its answer"(id) {
+	async "a call is closed if the agent sends no result after its answer, not even in a snapshot"(id) {
 		const page = plain(one, id);
-		for (const approved of [true, false]) {
+		for (const payload of [{ approved: true }, { approved: false }, { approved: true, result: "paid" }]) {
 			await page.send("refund 5");
-			await page.answer({ approved, isSilent: true });
+			await page.answer({ ...payload, isSilent: true });
 		}
-		for (const tab of [page, await plain(two, id).open()]) assert.deepEqual(linesOf(tab, "tool"), [unknown, "The call was not allowed."]);
-		assert.deepEqual(await boardOf(id, 4), ["tool.failed", "tool.denied"]);
+		for (const tab of [page, await plain(two, id).open()]) assert.deepEqual(linesOf(tab, "tool"), [unknown, "The call was not allowed.", "paid"]);
+		assert.deepEqual(await boardOf(id, 6), ["tool.failed", "tool.denied", "paid"]);
 	},
 
 	async "a prompt closes the page's open tool, whose late result is refused"(id) {
