@@ -1,4 +1,5 @@
 // Gives each call of a thread one result. A provider may use a call's ID again, so a result belongs to the latest call before it.
+/// <reference lib="es2024.collection" />
 
 /** @import { Json } from "../chat/wire.mjs" */
 /** @typedef {{call: Json, holder: Json, result?: Json}} Pair A call, the message that has it, and its result. */

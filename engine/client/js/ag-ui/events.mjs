@@ -1,4 +1,5 @@
 // Turns a run on the relay back into AG-UI's events, for one reader.
+/// <reference lib="es2025.collection" />
 import { Decoder } from "../chat/decoder.mjs";
 import { readRun } from "../chat/reading.mjs";
 import { childOf } from "../chat/signals.mjs";
