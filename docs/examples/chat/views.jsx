@@ -32,29 +32,32 @@ function Part({ part }) {
 	return <p className="note">[{getToolName(part)}: {outcomes[part.state] ?? "working"}]</p>;
 }
 
-/** The refunds that the user may approve. @param {{message?: UIMessage} & Pick<Chat, "error" | "addToolApprovalResponse" | "sendMessage">} props */
+/** The refunds that wait: the user approves a small one, and can cancel a large one. @param {{message?: UIMessage} & Pick<Chat, "error" | "addToolApprovalResponse" | "sendMessage">} props */
 export function Approvals({ message, error, addToolApprovalResponse, sendMessage }) {
 	/** @param {string} id @param {string} option */
 	async function answer(id, option) {
 		await addToolApprovalResponse({ id, approved: option === "allow" });
 		await sendMessage();
 	}
-	const refunds = message?.parts.filter(isToolUIPart).filter((part) => getToolName(part) === "refund") ?? [];
+	const refunds = message?.parts.filter(isToolUIPart).filter((part) => ["refund", "largeRefund"].includes(getToolName(part))) ?? [];
 	if (error && refunds.some(({ state }) => state === "approval-responded")) return <button onClick={() => sendMessage()}>Send the answer again</button>;
-	return refunds.filter((part) => part.state === "approval-requested").map(({ input, approval: { id } }) => {
-		const { euros } = /** @type {{euros: number}} */ (input);
-		return <Question key={id} text={`Refund ${euros} euros?`} answer={(option) => answer(id, option)} />;
+	return refunds.filter((part) => part.state === "approval-requested").map((part) => {
+		const { euros } = /** @type {{euros: number}} */ (part.input);
+		const { id } = part.approval;
+		const words = getToolName(part) === "refund"
+			? { text: `Refund ${euros} euros?` }
+			: { text: `Waiting for staff to approve ${euros} euros.`, labels: { deny: "Cancel the request" } };
+		return <Question key={id} {...words} answer={(option) => answer(id, option)} />;
 	});
 }
 
-/** @param {{text: string, answer: (option: string) => Promise<void>}} props */
-export function Question({ text, answer }) {
+/** @param {{text: string, labels?: Record<string, string>, answer: (option: string) => Promise<void>}} props */
+export function Question({ text, labels = { allow: "Allow", deny: "Deny" }, answer }) {
 	const section = useRef(/** @type {HTMLElement | null} */ (null));
 	const isSettling = useSettling(section);
 	return <section ref={section}>
 		<strong>{text}</strong>
-		<Command run={() => answer("allow")} isSettling={isSettling}>Allow</Command>
-		<Command run={() => answer("deny")} isSettling={isSettling}>Deny</Command>
+		{Object.entries(labels).map(([option, label]) => <Command key={option} run={() => answer(option)} isSettling={isSettling}>{label}</Command>)}
 	</section>;
 }
 

@@ -72,6 +72,7 @@ export class SluiceTransport {
 	async sendMessages(request) {
 		const hasResults = request.messages.at(-1)?.role === "assistant";
 		const reading = this.#tab.addReading(true, request.abortSignal);
+		reading.endsApprovals = !hasResults && Boolean(request.messages.at(-2)?.parts.some((/** @type {{state?: string}} */ { state }) => state === "approval-requested"));
 		if (!hasResults) this.#tab.setRefusal(undefined);
 		let isSent = false;
 		// An abort does not cancel the post: the run might start all the same, and Stop needs its name.
@@ -111,7 +112,7 @@ export class SluiceTransport {
 		const row = await this.#lookUpWhenIdle(abortSignal);
 		if (this.#watching?.aborted) return null; // an onChange has outlived its watch
 		// Only a call that has asked is saved as waiting (R4621). Otherwise what the tab has read may hide a fuller reply: a worker that has lost only the relay goes on saving.
-		const isCallWaiting = row?.questions?.some(({ cause }) => cause);
+		const isCallWaiting = row?.questions?.some(({ cause, run }) => cause && run);
 		const copy = tab.interruptedReply.saved ?? (isCallWaiting ? tab.interruptedReply.read : []); // without one, the run is read below
 		if (row?.run && row.run === tab.interrupted && copy) return streamOf(...copy, { type: "error", errorText: interruptedText });
 		// The SDK forgets its error if there is nothing to resume.

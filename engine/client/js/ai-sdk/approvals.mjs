@@ -1,8 +1,8 @@
-// The SDK's own approvals, as a transcript holds them. The user answers them in a post, and staff through kept questions (R5110 to R5114).
+// The SDK's own approvals, as a transcript holds them. The user answers them in a post, and staff through kept questions (R5110 to R5115).
 import { Refusal } from "../chat/format.mjs";
 import { checkOptions, demand } from "../chat/wire.mjs";
 import { connect } from "../client.mjs";
-import { awaitsApproval, toolNameOf } from "./draft.mjs";
+import { awaitsApproval, isCall, toolNameOf } from "./draft.mjs";
 
 /** @import { ChatsOptions } from "../ai-sdk-server.mjs" */
 /** @import { Options, SluiceError } from "../client.mjs" */
@@ -18,6 +18,16 @@ const endings = new Map([
 	["differs", "The request has changed since it was made."],
 	["taken", "Another program has taken the answer."],
 ]);
+
+export const declinedText = "The user has sent a new message instead of an answer.";
+
+/** Reports whether a person has approved a call, rather than the SDK. @param {Json} part */
+export const isAllowed = ({ approval }) => Boolean(approval?.approved) && !approval.isAutomatic;
+
+/** Reports whether a person may have allowed something in a message (R5115). Without the mark, any call may have asked. @param {Json} message */
+export function hasAllow({ sluiceAllowed, parts = [] }) {
+	return parts.some(isAllowed) || (sluiceAllowed ?? parts.some(isCall));
+}
 
 /**
  * Names one request for approval. A provider may use its IDs again, and a stream may put a later call in the place of an earlier one.
@@ -69,7 +79,7 @@ export class StaffQuestions {
 			if (verdict) verdicts.set(call.key, verdict);
 		}
 		if (verdicts.size === calls.length) return verdicts;
-		// A prompt that came meanwhile may have found no question to withdraw.
+		// A user who has cancelled meanwhile may have found no question to withdraw.
 		const left = new Set((await this.#load(session)).map(({ key }) => key));
 		await this.withdraw(session, calls.filter(({ key }) => !left.has(key)));
 		return verdicts;
@@ -123,7 +133,7 @@ export class StaffQuestions {
 			if (endings.has(reason)) return { approved: false, reason: endings.get(reason) };
 			if (kind === "usage") throw error;
 			this.#report(error);
-			throw new Refusal(503, "The server cannot ask the relay. Try again.");
+			throw new Refusal(503, "The server cannot get staff's answer from the relay. Try again.");
 		}
 	}
 }

@@ -1,13 +1,15 @@
 // The AI SDK as a format of the core in ../chat: a chat is a list of messages, and a run writes the last of them.
 import { demand } from "../chat/wire.mjs";
-import { keyAt, waitingIn } from "./approvals.mjs";
+import { hasAllow, keyAt, waitingIn } from "./approvals.mjs";
+import { endQuestions, showQuestions } from "./board.mjs";
 import { awaitsApproval, Draft, isCall, toolNameOf } from "./draft.mjs";
 import { accept, parsePost } from "./post.mjs";
 import { chunksOf } from "./replay.mjs";
 
+/** @import { Event } from "../client.mjs" */
 /** @import { Format, Outlet, Reply } from "../chat/format.mjs" */
 /** @import { Json } from "../chat/wire.mjs" */
-/** @import { Accepted, Posted } from "./post.mjs" */
+/** @import { Accepted, Policy, Posted } from "./post.mjs" */
 
 /** A call is saved too, so that it leaves a trace if the worker dies while the tool runs. */
 const savedAfter = /^(finish-step|reset-step|tool-input-available|tool-output-\w+)$/;
@@ -33,11 +35,14 @@ function isOutdated(copy, stored) {
 	});
 }
 
-/** @param {((url: URL) => boolean) | undefined} allowURL @returns {Format<Posted, MessageReply>} */
-export function formatOf(allowURL) {
+/** @param {Policy} policy @returns {Format<{posted: Posted, person: string}, MessageReply>} */
+export function formatOf(policy) {
 	return {
-		parse: (/** @type {any} */ { body, approvable, verdicts }) => verdicts ? { verdicts } : parsePost(body, approvable),
-		accept: (posted, transcript, { run }) => new MessageReply(accept(posted, transcript, run, allowURL)),
+		parse({ body, approvable, verdicts, person = "the user" }) {
+			const posted = approvable ? parsePost(body, approvable, policy) : {};
+			return { posted: { ...posted, ...(verdicts && { verdicts }) }, person };
+		},
+		accept: ({ posted, person }, transcript, { run, questions }) => new MessageReply(accept(posted, transcript, run, policy), { person, questions, staff: policy.staff }),
 		joinOf({ type, id, toolCallId }) {
 			if (type === "reasoning-delta") return { id, member: "delta" };
 			return type === "tool-input-delta" ? { id: toolCallId, member: "inputTextDelta" } : undefined;
@@ -48,21 +53,26 @@ export function formatOf(allowURL) {
 /** @implements {Reply} */
 export class MessageReply {
 	#accepted;
+	#audience;
 	#draft;
+	#hasAllow;
 	/** @type {string | undefined} */
 	#finishReason;
 
-	/** @param {Accepted} accepted */
-	constructor(accepted) {
-		const { messages, reply, prompt, title, abandoned, unanswered } = accepted;
+	/** @param {Accepted} accepted @param {{person: string, staff: string[], questions: Event[]}} audience who approves, and the session's open questions */
+	constructor(accepted, audience) {
+		const { messages, reply, prompt, title, cancelled = [], refusal, unanswered } = accepted;
+		this.#audience = audience;
+		this.#hasAllow = hasAllow(reply);
 		this.#accepted = accepted;
 		this.#draft = new Draft(reply);
 		this.messages = messages;
 		/** Whether a call still lacks its approval. The run then only tells the tabs of the answers so far (R5111). */
 		this.isWaiting = waitingIn([reply]).length > 0;
 		/** A new reply is saved at once, while it is still empty. An approved call is saved as cut off, so that no other run finds it to run. */
-		this.saved = [...messages.filter((message) => message !== reply), this.isWaiting ? reply : this.#draft.cutOff()];
-		this.abandoned = abandoned;
+		this.saved = [...messages.filter((message) => message !== reply), this.#marked(this.isWaiting ? reply : this.#draft.cutOff())];
+		this.cancelled = cancelled;
+		this.refusal = refusal;
 		this.prompt = prompt;
 		this.title = title;
 		if (unanswered && !this.isWaiting) {
@@ -83,12 +93,25 @@ export class MessageReply {
 	};
 
 	/** @param {Outlet} outlet */
-	async begin({ encoder }) {
-		const { reply, results } = this.#accepted;
+	async begin(outlet) {
+		const { encoder } = outlet;
+		const { messages, reply, results, denied = [] } = this.#accepted;
+		await endQuestions(outlet, this.#audience.questions, messages, this.#audience.person);
+		for (const { part } of denied) {
+			encoder.calls.adopt(part.toolCallId, toolNameOf(part));
+			await encoder.calls.publish({ type: "tool-output-denied", toolCallId: part.toolCallId });
+		}
 		await encoder.add({ type: "start", messageId: reply.id, messageMetadata: reply.metadata });
 		for (const chunk of chunksOf(reply)) await encoder.repeat(chunk);
 		for (const part of reply.parts.filter(isCall)) encoder.calls.adopt(part.toolCallId, toolNameOf(part), isApproved(part));
 		for (const chunk of results) await encoder.add(chunk);
+	}
+
+	/** @param {Outlet} outlet */
+	async finish(outlet) {
+		if (this.isWaiting) return; // an earlier run has shown them
+		const { person, staff } = this.#audience;
+		await showQuestions(outlet, waitingIn([this.snapshot("whole")]).filter(({ part }) => !staff.includes(toolNameOf(part))), person);
 	}
 
 	/** @param {Json} chunk */
@@ -113,9 +136,18 @@ export class MessageReply {
 		return this.#draft.noteQuestion(toolCallId);
 	}
 
+	noteAllow() {
+		this.#hasAllow = true;
+	}
+
 	/** @type {Reply["snapshot"]} */
 	snapshot(stage) {
-		return stage === "whole" ? new Draft(this.#draft.message).message : this.#draft.cutOff({ keepWaiting: stage === "open" });
+		return this.#marked(stage === "whole" ? new Draft(this.#draft.message).message : this.#draft.cutOff({ keepWaiting: stage === "open" }));
+	}
+
+	/** The parts cannot tell of an Allow: one for `ask` leaves no trace, and a stream may replace an approved call (R5115). @param {Json} message */
+	#marked(message) {
+		return this.#hasAllow || message.parts.some(isCall) ? { ...message, sluiceAllowed: this.#hasAllow } : message;
 	}
 
 	/** Replaces the reply, unless a later turn has begun. @param {Json[]} messages @param {Json} message */

@@ -186,7 +186,7 @@ export class Encoder {
 
 	/** @param {string} type @param {Json} data @param {Attributes} [attributes] */
 	#emit(type, data, attributes) {
-		return this.#withRoom(() => this.#session.emit(type, data, { ...attributes, run: this.#run }));
+		return this.#withRoom(() => this.#session.emit(type, data, { run: this.#run, ...attributes }));
 	}
 
 	/** Waits while the client's queue is full, as it is in a long outage or behind a large chunk. @template T @param {() => T} publish */

@@ -3,7 +3,7 @@
 // A format hands the core its reply as chunks. The core knows text-start, text-delta, text-end, reset-step, error, abort
 // and the tool- chunks of calls.mjs, and publishes any other as it is.
 
-/** @import { Session } from "../client.mjs" */
+/** @import { Event, Session } from "../client.mjs" */
 /** @import { Encoder } from "./encoder.mjs" */
 /** @import { Json } from "./wire.mjs" */
 /**
@@ -14,7 +14,7 @@
  * @property {(posted: Posted, stored: any, start: Start) => R} accept Applies it to what the database has, or throws a Refusal. It runs in the transaction, perhaps more than once.
  * @property {JoinOf} joinOf
  */
-/** @typedef {{run: string, cursor: string, isNewSession: boolean}} Start The new run, a cursor from before its first event, and whether the relay has no such session yet. */
+/** @typedef {{run: string, cursor: string, isNewSession: boolean, questions: Event[]}} Start The new run, a cursor from before its first event, whether the relay has no such session yet, and its open questions. */
 /** @typedef {(chunk: Json) => {id: string, member: string} | undefined} JoinOf For a delta that may be joined with the next: what it continues, and the member that has its text. */
 /**
  * @typedef {object} Reply What one run writes.
@@ -23,6 +23,8 @@
  * @property {string | undefined} prompt
  * @property {string | undefined} title
  * @property {(outlet: Outlet) => Promise<void>} begin Publishes what comes before the first chunk.
+ * @property {(outlet: Outlet) => Promise<void>} [finish] Publishes what follows the last save of a whole reply.
+ * @property {() => void} [noteAllow] Notes an Allow for `ask`. A save follows before the tool goes on.
  * @property {(chunk: Json) => boolean} add Takes a chunk, which it may amend, and reports whether to save before that is published.
  * @property {() => boolean} isWhole Reports whether the calls that a stream has left open at its end are for the page.
  * @property {() => Json[]} endings Returns the chunks that end all that is open.

@@ -122,9 +122,13 @@ export class Run {
 
 	async #begin() {
 		const { title } = this.#reply;
-		const { publishPrompts } = this.#shared;
-		if (title && publishPrompts) await this.#encoder.emit("x.sluice.session.titled", { title });
-		await this.#reply.begin({ encoder: this.#encoder, session: this.#session, checkpoint: () => this.checkpoint(), publishPrompts });
+		const outlet = this.#outlet();
+		if (title && outlet.publishPrompts) await this.#encoder.emit("x.sluice.session.titled", { title });
+		await this.#reply.begin(outlet);
+	}
+
+	#outlet() {
+		return { encoder: this.#encoder, session: this.#session, checkpoint: () => this.checkpoint(), publishPrompts: this.#shared.publishPrompts };
 	}
 
 	/** @param {Generate} generate */
@@ -171,6 +175,7 @@ export class Run {
 			await encoder.add({ type: "error", errorText });
 			return encoder.end("run.failed", failureOf(errorText));
 		}
+		if (isOrderly) await this.#reply.finish?.(this.#outlet());
 		// A Stop during the last save is too late: the transcript has the reply whole, with its open calls.
 		if (isOrderly || !this.#cause) return encoder.end("run.finished", {});
 		await encoder.add({ type: "abort" });
@@ -238,6 +243,7 @@ export class Run {
 			throw error;
 		});
 		goOn?.("answered");
+		if (answer.allowed) this.#reply.noteAllow?.();
 		// A worker that was frozen or cut off may get an answer before it hears that its run has ended (R4334).
 		signal.throwIfAborted();
 		await this.#save("open");

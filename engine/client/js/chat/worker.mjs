@@ -128,7 +128,7 @@ export class Worker {
 		const session = openSession(sluice, name, attributes, row?.position?.epoch ?? 0);
 		try {
 			const id = crypto.randomUUID();
-			const reply = await this.#savePost(name, posted, { run: id, cursor, isNewSession: !row });
+			const reply = await this.#savePost(name, posted, { run: id, cursor, isNewSession: !row, questions: row?.questions ?? [] });
 			slot.run = new Run(this.#shared, session, id, reply);
 			if (this.#isInterrupting) slot.run.abort("interrupted");
 			void this.#listen(cursor);

@@ -1,7 +1,7 @@
 // The example's refunds, which wait in the transcript for the user or for staff.
 import assert from "node:assert/strict";
 import { say } from "./site.mjs";
-import { answerAsStaff, button, Chat, eventually, refunded, waiting } from "./user.mjs";
+import { answerAsStaff, button, Chat, eventually, refunded, waiting, waitingForStaff } from "./user.mjs";
 
 /** @import { User } from "./user.mjs" */
 
@@ -18,6 +18,13 @@ export async function byTheUser(alice) {
 	await chat.shows(...waiting);
 	await button(second, "Deny").click();
 	await chat.ends("finished", "[refund: denied] It was not approved.");
+
+	say("a prompt declines her approval, and both tabs say so");
+	await chat.send(first, "refund");
+	await chat.shows(...waiting);
+	chat.lines.push("assistant: [refund: denied]");
+	await chat.send(first, "No");
+	await chat.ends("finished", "No");
 
 	say("her approval outlasts a killed worker, a reload and a post that fails");
 	await chat.send(first, "refund");
@@ -42,9 +49,24 @@ export async function byTheUser(alice) {
 export async function byStaff(alice) {
 	const { site } = alice;
 	const chat = new Chat(alice, "staff");
-	await chat.open();
+	const tab = await chat.open();
 	const earlier = site.payments.length;
+
+	say("a prompt stays in the box while staff are asked, and a button cancels the request");
+	const refusal = "That was not sent, because the chat was waiting for staff. Send it after their answer, or cancel the request.";
+	await chat.send(tab, "large refund");
+	await chat.shows(...waitingForStaff, "Send");
+	await chat.send(tab, "thanks");
+	chat.lines.pop();
+	await chat.shows(...waitingForStaff, refusal, "Send");
+	assert.equal(await tab.getByLabel("Message").inputValue(), "thanks");
+	await button(tab, "Cancel the request").click();
+	await chat.ends("finished", "[largeRefund: denied] It was not approved.", refusal);
+
 	await answerAsStaff(chat);
+	say("Regenerate leaves a paid refund on the page");
+	await button(tab, "Regenerate").last().click();
+	await chat.shows("That would remove a call that may have been approved. Send a new message instead.", "Send");
 	await eventually(() => site.payments.slice(earlier).map((line) => line.split(" with ")[0]), Array(2).fill("paid 500 euros to alice"));
 	await chat.close();
 }

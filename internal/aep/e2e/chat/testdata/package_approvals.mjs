@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { connect } from "@sluice-relay/client";
 import { convertToModelMessages, lastAssistantMessageIsCompleteWithApprovalResponses, tool } from "ai";
 import { z } from "zod";
-import { App, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, until, user } from "./package_rig.mjs";
+import { App, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, unmarked, until, user } from "./package_rig.mjs";
 
 /** @import { Chats } from "@sluice-relay/client/ai-sdk/server" */
 
@@ -15,6 +15,9 @@ const unknown = "The call has no result. It may or may not have taken effect.";
 /** Every call has the same ID, unless it is given one. @param {string} toolName @param {number} euros */
 const refund = (toolName, euros, toolCallId = "call_0") => ({ type: "tool-call", toolCallId, toolName, input: JSON.stringify({ euros }) });
 
+/** An edit and a regeneration of the first prompt. @type {object[]} */
+const cuts = [{ message: user("u1", "no") }, { message: user("u1", "refund"), trigger: "regenerate-message" }];
+
 /** A post that also tries to change the call. @param {string} id @param {unknown} approved @param {object} [more] */
 function verdict(id, approved, more) {
 	const part = { type: "tool-small", toolCallId: "forged", state: "approval-responded", input: { euros: 999 }, approval: { id, approved, signature: "forged", ...more } };
@@ -22,7 +25,7 @@ function verdict(id, approved, more) {
 }
 
 /** The SDK keeps the text of a repeated call's input (R4316) as `rawInput`. @param {{chat: {messages: unknown[]}}} tab */
-const shownIn = ({ chat }) => JSON.parse(JSON.stringify(chat.messages, (name, value) => name === "rawInput" ? undefined : value));
+const shownIn = ({ chat }) => unmarked(JSON.parse(JSON.stringify(chat.messages, (name, value) => name === "rawInput" ? undefined : value)));
 
 /** The user approves the tool `small`, and Maria the tool `large`. */
 class Shop extends App {
@@ -58,7 +61,17 @@ class Shop extends App {
 
 	/** @param {unknown} body */
 	post(body, chats = this.chats) {
-		return chats.start({ session: this.session, attributes: { chatuser: "alice" }, body, approvable: ["small"] }, this.generate);
+		return chats.start({ session: this.session, attributes: { chatuser: "alice", sluiceperson: "Alice" }, body, approvable: ["small"] }, this.generate);
+	}
+
+	/** Returns the text of a post's 409, once all that the post has started is over. @param {unknown} body */
+	async refusalOf(body) {
+		/** @type {Promise<void>[]} */
+		const ends = [];
+		const response = await this.chats.start({ session: this.session, attributes: { chatuser: "alice" }, body, waitUntil: (end) => ends.push(end) }, this.generate);
+		await Promise.all(ends);
+		assert.deepEqual([response.status, ends.length], [409, 1]);
+		return response.text();
 	}
 
 	/** Resumes the chat, waits for the end of any run, and returns the status. @param {Chats} [chats] */
@@ -170,7 +183,7 @@ export const together = {
 			open();
 			await until(() => tabs.every((tab) => tab.lines()[1] === "Done." && tab.chat.status === "ready"));
 			assert.deepEqual([shop.states, shop.paid], approved ? [["output-available"], [5]] : [["output-denied"], []]);
-			for (const tab of tabs) assert.deepEqual(shownIn(tab), shop.saved);
+			for (const tab of tabs) assert.deepEqual(shownIn(tab), unmarked(shop.saved));
 		}
 	},
 
@@ -228,38 +241,122 @@ export const together = {
 		assert.ok(response.ok);
 	}, /void/),
 
-	async "a new prompt, an edit and a regeneration withdraw the question"() {
-		for (const body of [{ message: user("u2", "no") }, { message: user("u1", "no") }, { message: user("u1", "refund"), trigger: "regenerate-message" }]) {
-			const shop = await waitingFor([refund("large", 500)]);
-			await shop.finish(body);
-			assert.deepEqual([await shop.recordStates(), await shop.resume(), shop.paid, shop.problems], [["withdrawn"], 204, [], []]);
+	async "a prompt, an edit and a regeneration are refused while staff are asked, and apply their verdict"() {
+		for (const body of [{ message: user("u2", "thanks") }, ...cuts]) {
+			for (const option of ["allow", "deny"]) {
+				const shop = await waitingFor([refund("large", 500)]);
+				const before = plain(shop.saved);
+				assert.match(await shop.refusalOf(body), /waiting for staff/);
+				assert.deepEqual([shop.saved, await shop.recordStates()], [before, ["open"]]);
+				await shop.answer(option);
+				if (option === "allow") {
+					assert.match(await shop.refusalOf(body), cuts.includes(body) ? /would remove/ : /just approved/);
+					assert.deepEqual([shop.paid, shop.saved.map(textOf), await shop.finish("thanks")], [[500], ["refund", "Done."], 200]);
+				} else {
+					assert.deepEqual([await shop.finish(body), shop.paid], [200, []]);
+					assert.deepEqual(callsOf(shop.saved[1]).map(({ state, approval }) => [state, approval.reason]), cuts.includes(body) ? [] : [["output-denied", "The request was denied."]]);
+				}
+				assert.deepEqual(shop.problems, []);
+			}
 		}
 	},
 
-	async "a prompt or an edit that is saved before the Allow wins"() {
-		for (const id of ["u2", "u1"]) {
-			const shop = await waitingFor([refund("large", 500)], [refund("large", 900)]);
+	async "a prompt declines the user's own approval, and staff's Allow beside it still pays"() {
+		for (const isSaved of [true, false]) {
+			const shop = await waitingFor([refund("small", 5), refund("large", 500, "call_1")]);
 			await shop.answer("allow");
-			const worker = pausing(shop, 2, "before");
-			const resumed = shop.resume(worker.chats);
-			await worker.reached;
-			await shop.finish({ message: user(id, "more") });
-			worker.release();
-			assert.notEqual(await resumed, 200);
-			assert.deepEqual([await shop.resume(), shop.states, shop.paid], [204, ["approval-requested"], []]);
+			if (isSaved) await shop.resume();
+			assert.match(await shop.refusalOf("thanks"), /just approved/);
+			assert.deepEqual([shop.states, shop.paid], [["output-denied", "output-available"], [500]]);
 		}
 	},
 
-	async "a question that is first asked after a new prompt is withdrawn too"() {
+	async "the user cancels a request to staff, and wins if that is saved before the Allow"() {
+		const open = await waitingFor([refund("large", 500)]);
+		const response = await open.chats.start({ session: open.session, body: verdict(open.calls[0].approval.id, false) }, open.generate);
+		assert.deepEqual([response.status, await open.recordStates(), open.states], [200, ["withdrawn"], ["output-denied"]]);
+
+		const shop = await waitingFor([refund("large", 500)], [refund("large", 900)]);
+		await shop.answer("allow");
+		const worker = pausing(shop, 2, "before");
+		const resumed = shop.resume(worker.chats);
+		await worker.reached;
+		await shop.finish(verdict(shop.calls[0].approval.id, false));
+		worker.release();
+		assert.notEqual(await resumed, 200);
+		assert.deepEqual([await shop.resume(), shop.states, shop.paid], [204, ["output-denied", "approval-requested"], []]);
+	},
+
+	async "a question that is first asked after its cancellation is withdrawn too"() {
 		const shop = new Shop([refund("large", 500)], say("Fine."));
 		await shop.post("refund", shop.worker({ staff: undefined })); // as if it died before it asked
 		await shop.events();
 		const worker = pausing(shop, 1, "after");
 		const resumed = shop.resume(worker.chats);
 		await worker.reached;
-		await shop.finish("never mind");
+		await shop.finish(verdict(shop.calls[0].approval.id, false));
 		worker.release();
 		assert.deepEqual([await resumed, await shop.recordStates(), shop.problems], [204, ["withdrawn"], []]);
+	},
+
+	async "a question follows a change of staff, and a former approver's Allow pays nothing"() {
+		const shop = await waitingFor([refund("large", 500)]);
+		await shop.answer("allow");
+		shop.question = { from: ["alice"] };
+		assert.match(await shop.refusalOf("thanks"), /waiting for staff/);
+		shop.question = { from: ["maria"] };
+		assert.deepEqual([await shop.resume(), await shop.recordStates(), shop.paid], [204, ["open"], []]);
+		await shop.answer("allow");
+		shop.question = { from: ["alice"] }; // a worker of the previous deploy, for which the relay holds the Allow back
+		const old = shop.worker({ timeout: 1000 });
+		assert.deepEqual([await shop.resume(old), (await shop.post("thanks", old)).status, await shop.recordStates()], [503, 503, ["answered"]]);
+		shop.question = { from: ["maria"] };
+		assert.deepEqual([await shop.resume(), shop.paid], [200, [500]]);
+	},
+
+	async "an edit or a regeneration removes nothing that a person has allowed"() {
+		for (const way of ["approval", "ask"]) {
+			for (const approved of [true, false]) {
+				const shop = new Shop([refund("small", 5)], say("Done."));
+				if (way === "approval") {
+					await shop.finish({ message: user("u1", "refund") });
+					await shop.finish(verdict(shop.calls[0].approval.id, approved));
+				} else {
+					const tab = await shop.tab();
+					shop.generate = async ({ ask }) => chunks(...say((await ask("Pay?")).option));
+					const finished = shop.finish({ message: user("u1", "refund") });
+					await until(() => tab.questions.length === 1);
+					await tab.transport.answer(tab.questions[0], approved ? "allow" : "deny");
+					await finished;
+				}
+				shop.generate = () => chunks(...say("Fine."));
+				for (const text of ["later", "edited"]) assert.equal(await shop.finish({ message: user("u2", text) }), 200);
+				for (const cut of cuts) assert.equal(await shop.finish(cut), approved ? 409 : 200);
+				assert.equal(shop.saved.length, approved ? 4 : 2);
+			}
+		}
+	},
+
+	async "in a reply without the mark, any call counts as allowed, also after the reply has gone on"() {
+		const shop = await waitingFor([refund("small", 5)]);
+		delete shop.saved[1].sluiceAllowed;
+		assert.match(await shop.refusalOf(cuts[0]), /would remove/);
+		assert.equal(await shop.finish(verdict(shop.calls[0].approval.id, false)), 200);
+		assert.match(await shop.refusalOf(cuts[1]), /would remove/);
+	},
+
+	async "the board's events say that the user is asked, and what became of that"() {
+		for (const option of ["allow", "deny", "decline", undefined]) {
+			const shop = await waitingFor([refund("small", 5)]);
+			const { state, questions: [question] = [] } = await shop.row();
+			const call = (await shop.events()).find(({ type }) => type === "tool.requested");
+			assert.deepEqual([state, question.data?.prompt, question.data?.for, question.cause], ["waiting", "Allow small?", ["Alice"], call?.id]);
+			const body = option === "decline" ? "never mind" : option ? verdict(shop.calls[0].approval.id, option === "allow") : cuts[0];
+			const events = await shop.events((await (await shop.post(body)).json()).run);
+			const answered = option ? [{ answer: { option }, by: "Alice", via: "oob" }] : [];
+			assert.deepEqual(events.filter(({ subject }) => subject === question.id).map(({ data }) => data), [...answered, { resolution: option ? "answered" : "dismissed" }]);
+			assert.deepEqual([events.some(({ type }) => type === "tool.denied"), (await shop.row()).state], [option === "deny" || option === "decline", "idle"]);
+		}
 	},
 
 	async "a worker that dies after it took the Allow loses nothing"() {
@@ -372,7 +469,7 @@ export const together = {
 			assert.equal(await (isUserFirst ? byStaff() : byUser()), 200);
 			assert.deepEqual([shop.states, shop.paid, shop.problems], [["output-available", "output-denied", "output-available", "output-error"], [5, 500], []]);
 			await until(() => tab.lines()[1] === "Done." && tab.chat.status === "ready");
-			assert.deepEqual(shownIn(tab), shop.saved);
+			assert.deepEqual(shownIn(tab), unmarked(shop.saved));
 		}
 	},
 
@@ -385,7 +482,7 @@ export const together = {
 		assert.deepEqual(callsOf(shop.saved[1]).map(({ state, errorText }) => errorText ?? state), [
 			"The call was approved, but has not run, because a new prompt came while another call waited for its approval.",
 			"output-denied",
-			"The call has no result. Its question was not approved.",
+			"output-denied",
 		]);
 		assert.deepEqual([shop.paid, textOf(shop.saved[3])], [[], "Done."]);
 	},
@@ -405,7 +502,7 @@ export const together = {
 		await tab.transport.stop();
 		open();
 		await sent;
-		assert.deepEqual([(await shop.events()).at(-1)?.type, shownIn(tab)], ["run.finished", shop.saved]);
+		assert.deepEqual([(await shop.events()).at(-1)?.type, shownIn(tab)], ["run.finished", unmarked(shop.saved)]);
 	},
 
 	async "an approved tool can ask"() {

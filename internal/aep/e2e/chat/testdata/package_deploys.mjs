@@ -4,7 +4,7 @@ import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { tool, validateUIMessages } from "ai";
 import { z } from "zod";
-import { App, call, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, until } from "./package_rig.mjs";
+import { App, call, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, unmarked, until } from "./package_rig.mjs";
 
 const unapproved = "The call has no result. Its question was not approved.";
 const unknown = "The call has no result. It may or may not have taken effect.";
@@ -78,7 +78,7 @@ export const together = {
 		await app.events();
 		assert.deepEqual([savedCall(app).output, savedCall(app).approval], [unknown, undefined]);
 		await until(() => [tab, late].every(({ chat }) => chat.status === "ready"));
-		for (const { chat } of [tab, late]) assert.deepEqual(plain(chat.messages), app.saved);
+		for (const { chat } of [tab, late]) assert.deepEqual(unmarked(chat.messages), unmarked(app.saved));
 	},
 
 	"a deploy leaves a call unapproved": () => endUnanswered(({ app }) => app.chats.close({ wait: 0 })),

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "@sluice-relay/client";
 import { tool } from "ai";
 import { z } from "zod";
-import { App, call, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, until } from "./package_rig.mjs";
+import { App, call, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, unmarked, until } from "./package_rig.mjs";
 
 const interruptAfter = 3000;
 const isSlow = process.env.SLUICE_SLOW === "1";
@@ -53,7 +53,7 @@ async function loseWorker(how) {
 	await until(async () => !(await app.row()).connected);
 	await assert.rejects(app.sluice.command(app.session, "control.attention.respond", { answer: { option: "allow" } }, { question, timeout: 1500 }));
 	assert.deepEqual([state.paid, app.saved, (await app.row()).last_run?.outcome], [0, saved, "finished"]);
-	for (const { chat } of tabs) assert.deepEqual(plain(chat.messages), saved);
+	for (const { chat } of tabs) assert.deepEqual(unmarked(chat.messages), unmarked(saved));
 }
 
 export const together = {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { DefaultChatTransport, tool } from "ai";
 import { z } from "zod";
-import { App, call, callsOf, chunks, gate, plain, say, streamSteps, textOf, until, user } from "./package_rig.mjs";
+import { App, call, callsOf, chunks, gate, plain, say, streamSteps, textOf, unmarked, until, user } from "./package_rig.mjs";
 
 const pageTool = tool({ inputSchema: z.object({}), outputSchema: z.string() });
 /** @param {string} toolCallId @param {object} [members] */
@@ -94,7 +94,7 @@ export const together = {
 		let accepted = 0;
 		for (let i = 0; i < 3000; i++) {
 			try {
-				const { messages } = accept(parsePost(mutate([{ messages: [user("n", "x")] }, attach("data:,"), assistant(result("c"))][i % 3])), transcript, "r");
+				const { messages } = accept(parsePost(mutate([{ messages: [user("n", "x")] }, attach("data:,"), assistant(result("c"))][i % 3]), [], { staff: [] }), transcript, "r", { staff: [] });
 				assert.doesNotMatch(JSON.stringify(messages), /EXTRA|"url":"(?!data:)/);
 				accepted++;
 			} catch (error) {
@@ -138,7 +138,7 @@ export const together = {
 		await until(async () => !(await app.row()).run && tabs.every(({ chat }) => chat.status === "ready"));
 		assert.equal(calls, callsBefore);
 		assert.equal(callsOf(app.saved[1])[0].output, "Oslo");
-		for (const { chat } of tabs) assert.deepEqual(plain(chat.messages), app.saved);
+		for (const { chat } of tabs) assert.deepEqual(unmarked(chat.messages), unmarked(app.saved));
 	},
 
 	async "only the result of an open call counts, and only once"() {

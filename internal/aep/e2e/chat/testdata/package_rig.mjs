@@ -162,6 +162,9 @@ export class App {
 /** @template T @param {T} value @returns {T} */
 export const plain = (value) => JSON.parse(JSON.stringify(value));
 
+/** Returns messages without the mark that only a worker saves (R5115). @param {any[]} messages @returns {any[]} */
+export const unmarked = (messages) => plain(messages.map((message) => ({ ...message, sluiceAllowed: undefined })));
+
 /** @param {any} message @returns {string} */
 export const textOf = (message) => message.parts.map((/** @type {any} */ part) => part.type === "text" ? part.text : "").join("");
 

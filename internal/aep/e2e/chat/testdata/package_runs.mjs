@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { tool } from "ai";
 import { z } from "zod";
-import { App, call, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, until, user } from "./package_rig.mjs";
+import { App, call, callsOf, chunks, gate, line, plain, say, streamSteps, textOf, unmarked, until, user } from "./package_rig.mjs";
 
 const never = new Promise(() => {});
 const begun = say("So far").slice(0, 2);
@@ -87,7 +87,7 @@ export const together = {
 		await Promise.all([other.transport.stop(), other.transport.stop(), sent]);
 		await until(() => other.chat.status === "ready" && other.questions.length === 0);
 		assert.deepEqual(app.saved[1].parts.map((/** @type {any} */ { state }) => state), ["done", "done", "output-error", "output-error"]);
-		for (const { chat } of [tab, other]) assert.deepEqual(plain(chat.messages), app.saved);
+		for (const { chat } of [tab, other]) assert.deepEqual(unmarked(chat.messages), unmarked(app.saved));
 		assert.equal(turns, 1);
 		assert.equal(tab.chat.error, undefined);
 	},
@@ -160,7 +160,7 @@ export const together = {
 		await Promise.all([app.chats.close({ wait: 10 }), sent]);
 		assert.equal(tab.chat.error?.message, "The reply was interrupted.");
 		await until(() => tab.questions.length === 0);
-		assert.deepEqual(plain(tab.chat.messages), app.saved);
+		assert.deepEqual(unmarked(tab.chat.messages), unmarked(app.saved));
 		assert.equal(callsOf(app.saved[1])[0].state, "output-error");
 		app.chats = app.worker();
 		app.generate = usual;

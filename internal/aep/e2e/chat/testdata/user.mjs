@@ -124,6 +124,7 @@ export class Chat {
 }
 
 export const waiting = ["assistant: [refund: needs approval]", "Refund 5 euros?", "Send"];
+export const waitingForStaff = ["assistant: [largeRefund: needs approval]", "Waiting for staff to approve 500 euros."];
 export const refunded = "[refund: done] Refunded 5 euros.";
 
 /** Has staff allow two large refunds. A wake-up resumes the first, and a reload the second. @param {Chat} chat */
@@ -137,7 +138,7 @@ export async function answerAsStaff(chat) {
 	for (const isWoken of [true, false]) {
 		say(`staff allow a large refund, and ${isWoken ? "a wake-up" : "a reload"} resumes the chat`);
 		await chat.send(chat.tabs[0], "large refund");
-		await chat.shows("assistant: [largeRefund: needs approval]", "Send");
+		await chat.shows(...waitingForStaff, "Send");
 		await eventually(async () => (await questions()).length, 1);
 		const [question] = await questions();
 		assert.equal(await wake(question), 204);
