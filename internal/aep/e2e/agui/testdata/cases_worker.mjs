@@ -59,7 +59,8 @@ if (hasCopilotKit) {
 	}
 }
 
-const server = http.createServer((request, response) => {
+// CopilotKit's streams keep their connections all the same. If the server closed one, a busy tab could just be posting on it.
+const server = http.createServer({ keepAliveTimeout: 0 }, (request, response) => {
 	response.shouldKeepAlive = false; // an idle connection would delay a deploy
 	routes[String(request.url).split("/")[1]](request, response);
 }).listen(0, "127.0.0.1", () => process.send?.(server.address()));
