@@ -52,7 +52,7 @@ export class AgentReply {
 		this.#waiting = { interrupts, questions, abandoned };
 		this.#allowedAt = before.allowed?.at;
 		this.#counted = before.counted ?? [];
-		this.#noteAllow(answers, before.messages);
+		this.#noteAllow(answers, messages);
 		this.saved = { ...before, messages, state, allowed: allowedIn(messages, this.#allowedAt), run: { id: run, runId: input.runId, cursor, key: newKey() } };
 		this.#unfinished = new Unfinished(this.saved.messages);
 		this.prompt = last?.role === "user" ? textOf(last.content) : undefined;
@@ -97,7 +97,8 @@ export class AgentReply {
 		const messages = isCutOff ? withResults(agent.messages) : agent.messages;
 		const usedIDs = [...new Set([...this.saved.usedIDs, ...this.#waiting.interrupts.map(({ id }) => id)])].slice(0, maxUsedIDs);
 		const waiting = isCutOff ? abandon(this.#waiting) : this.#waiting; // no page hears of the interrupts of a run that does not finish
-		const content = { messages, state: agent.state, usedIDs, allowed: allowedIn(messages, this.#allowedAt), counted: this.#counted, ...waiting };
+		const allowed = { ...allowedIn(messages, this.#allowedAt), asked: waiting.interrupts[0]?.id };
+		const content = { messages, state: agent.state, usedIDs, allowed, counted: this.#counted, ...waiting };
 		return { isLast: stage !== "open", content: structuredClone(content) };
 	}
 

@@ -9,7 +9,7 @@ import { notAllowedText, resultOf, withResults } from "./calls.mjs";
  * @property {{interruptId: string, agentsID: string, id: string}[]} questions The agent's ID for each, and the event that shows it on the board.
  * @property {string[]} abandoned The interrupts that nobody can answer any more. The next run cancels them.
  */
-/** @typedef {{at?: string, seen?: string}} Allowed The IDs of the message where a person last allowed something, and of the last message at this save. */
+/** @typedef {{at?: string, seen?: string, asked?: string}} Allowed The IDs of the message where a person last allowed something, and of the last message and the first open interrupt at this save. */
 /**
  * @typedef {Waiting & {messages: Json[], state: unknown, usedIDs: string[], allowed?: Allowed, counted?: Json[]}} Content
  * `usedIDs` are those of the first interrupts that pages have got. `counted` is the usage that the agent will report again when it is resumed.
@@ -28,7 +28,10 @@ export function isThreadID(id) {
 
 /** Returns the thread as the next post finds it. An open run counts as dead: its agent may have got the answers, so they are used up. @param {Thread} stored @returns {Thread} */
 export function settled({ run, ...stored }) {
-	const thread = upgraded({ ...stored, ...run?.draft });
+	// This version forgets `asked` when it takes an answer. A worker of 1.13 keeps it, and any answer that it has taken may be an Allow.
+	const { asked, seen } = stored.allowed ?? {};
+	const isAnswered = asked !== undefined && (run || asked !== stored.interrupts[0]?.id);
+	const thread = upgraded({ ...stored, ...run?.draft, ...(isAnswered && { allowed: { at: seen, seen } }) });
 	if (run) {
 		const messages = withResults(thread.messages);
 		return { ...thread, messages, allowed: allowedIn(messages, thread.allowed?.at), interrupts: [] };

@@ -98,6 +98,36 @@ export const postsOf = (one, two, watchful) => inThreads({
 		assert.deepEqual([linesOf(page, "tool"), logOf(id).refunds], [["paid", "paid"], 2]);
 	},
 
+	async "regenerating keeps what was allowed along with its prompt"(id) {
+		const page = plain(one, id);
+		await page.send(`ask ${JSON.stringify([{ id: "unsent", reason: "tool_call", toolCallId: "unsent", message: "Pay?" }])}`);
+		page.addMessage({ id: "u", role: "user", content: "go on" });
+		await page.go(approval(page.pendingInterrupts[0]));
+		assert.deepEqual([await regenerate(page, "go on"), linesOf(page, "tool").includes("paid")], ["409", true]);
+	},
+
+	async "an answer that a worker of 1.13 has taken counts as an Allow, also without a result"(id) {
+		await plain(one, id).send("refund 5");
+		const asked = JSON.parse(savedOf(id));
+		const finished = { ...asked, interrupts: [], questions: [], messages: [...asked.messages, { id: "a", role: "assistant", content: "Refunded." }] };
+		const killed = { ...asked, run: { id: "r", runId: "r", cursor: "start", key: Buffer.alloc(32).toString("base64") } };
+		for (const [name, thread] of Object.entries({ finished, killed })) {
+			save(`${id}-${name}`, thread);
+			const page = plain(watchful, `${id}-${name}`);
+			page.setMessages(asked.messages.slice(0, 1));
+			await page.go();
+			assert.deepEqual([page.events.at(-1).type, logOf(page.threadId).inputs.length], ["RUN_ERROR", 0], name);
+		}
+	},
+
+	async "staff's Allow for an expired interrupt does not reach the agent"(id) {
+		const interrupt = { id: "i", reason: "tool_call", toolCallId: "c", metadata: { euros: 500 }, expiresAt: "2020-01-01T00:00:00Z" };
+		const page = plain(one, id);
+		await Promise.all([page.send(`ask ${JSON.stringify([interrupt])}`), allowAsStaff(id)]);
+		await page.send("hello");
+		assert.deepEqual([logOf(id).refunds, textOf(page)], [0, "re: hello"]);
+	},
+
 	async "a thread of 1.13 opens whole, and any of its calls counts as approved"(id) {
 		save(id, paid);
 		const page = await plain(one, id).open();
