@@ -2,7 +2,7 @@
 import { demand } from "../chat/wire.mjs";
 import { hasAllow, keyAt, waitingIn } from "./approvals.mjs";
 import { endQuestions, showQuestions } from "./board.mjs";
-import { awaitsApproval, Draft, isCall, toolNameOf } from "./draft.mjs";
+import { awaitsApproval, Draft, endOfCall, isCall, toolNameOf } from "./draft.mjs";
 import { accept, parsePost } from "./post.mjs";
 import { chunksOf } from "./replay.mjs";
 
@@ -25,10 +25,12 @@ function indexOf(messages, reply) {
 	return messages[index]?.id === reply.id && messages[index].role === "assistant" ? index : -1;
 }
 
-/** Reports whether a call that waits in a run's copy of a reply has been answered since. @param {Json} copy @param {Json} stored */
+/** Reports whether a call that waits in a run's copy of a reply has got its answer or its result since. @param {Json} copy @param {Json} stored */
 function isOutdated(copy, stored) {
 	return copy.parts.some((/** @type {Json} */ part, /** @type {number} */ index) => {
 		const saved = stored.parts[index];
+		// The run itself has saved a call of the page only as open, or as cut off.
+		if (part.state === "input-available") return saved?.toolCallId === part.toolCallId && saved.state.startsWith("output-") && saved.errorText !== endOfCall(part)[0].errorText;
 		if (!awaitsApproval(part) || !saved?.approval || awaitsApproval(saved)) return false;
 		const isAsking = saved.state === "approval-requested"; // its tool runs, and ask has replaced the approval (R4621)
 		return isAsking || saved.approval.id === part.approval.id;

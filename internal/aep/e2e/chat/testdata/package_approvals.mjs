@@ -250,7 +250,7 @@ export const together = {
 				assert.deepEqual([shop.saved, await shop.recordStates()], [before, ["open"]]);
 				await shop.answer(option);
 				if (option === "allow") {
-					assert.match(await shop.refusalOf(body), cuts.includes(body) ? /would remove/ : /just approved/);
+					assert.match(await shop.refusalOf(body), cuts.includes(body) ? /would remove/ : /just answered/);
 					assert.deepEqual([shop.paid, shop.saved.map(textOf), await shop.finish("thanks")], [[500], ["refund", "Done."], 200]);
 				} else {
 					assert.deepEqual([await shop.finish(body), shop.paid], [200, []]);
@@ -266,9 +266,25 @@ export const together = {
 			const shop = await waitingFor([refund("small", 5), refund("large", 500, "call_1")]);
 			await shop.answer("allow");
 			if (isSaved) await shop.resume();
-			assert.match(await shop.refusalOf("thanks"), /just approved/);
+			assert.match(await shop.refusalOf("thanks"), /just answered/);
 			assert.deepEqual([shop.states, shop.paid], [["output-denied", "output-available"], [500]]);
 		}
+	},
+
+	async "a post that finds staff's denial pays what the user has allowed beside it"() {
+		for (const body of ["thanks", ...cuts]) {
+			const shop = await waitingFor([refund("small", 5), refund("large", 500, "call_1")]);
+			await shop.finish(verdict(shop.calls[0].approval.id, true));
+			await shop.answer("deny");
+			assert.match(await shop.refusalOf(body), body === "thanks" ? /just answered/ : /would remove/);
+			assert.deepEqual([shop.states, shop.paid], [["output-available", "output-denied"], [5]]);
+		}
+	},
+
+	async "deleting a chat withdraws its question"() {
+		const shop = await waitingFor([refund("large", 500)]);
+		await fetch(`http://${relay}/sessions?${new URLSearchParams({ session: shop.session })}`, { method: "DELETE", headers: { authorization: "Bearer token-of-maria" } });
+		await until(async () => (await shop.recordStates())[0] === "withdrawn");
 	},
 
 	async "the user cancels a request to staff, and wins if that is saved before the Allow"() {
@@ -433,6 +449,32 @@ export const together = {
 		released.open();
 		await until(() => saves > before);
 		assert.deepEqual([await shop.finish(body), shop.states, shop.paid], [409, ["output-available"], [5]]);
+	},
+
+	async "a last save that is tried again does not remove a call that was allowed since"() {
+		const shop = new Shop([{ ...refund("where", 0), input: "{}" }], [refund("small", 5, "call_1")], say("Done."));
+		const way = await line();
+		const released = gate();
+		let saves = 0;
+		const stale = shop.worker({
+			url: way.url,
+			async update(/** @type {string} */ _, /** @type {(messages: any[]) => any[]} */ change) {
+				saves++;
+				shop.saved = plain(change(plain(shop.saved)));
+				if (shop.states[0] !== "input-available" || shop.paid.length > 0) return;
+				way.set("cut");
+				await released.opened;
+				throw new Error("the commit's confirmation was lost");
+			},
+		});
+		await shop.post({ message: user("u1", "refund") }, stale);
+		await until(() => shop.states[0] === "input-available");
+		await until(async () => await shop.finish({ message: { role: "assistant", parts: [{ toolCallId: "call_0", state: "output-available" }] } }) === 200);
+		await shop.finish(verdict(shop.calls[1].approval.id, true));
+		const before = saves;
+		released.open();
+		await until(() => saves > before);
+		assert.deepEqual([shop.states, shop.paid, await shop.finish(cuts[1])], [["output-available", "output-available"], [5], 409]);
 	},
 
 	async "an Allow does not approve a later call in the place of its own"() {
