@@ -40,8 +40,7 @@ export function Approvals({ message, error, addToolApprovalResponse, sendMessage
 		await sendMessage();
 	}
 	const refunds = message?.parts.filter(isToolUIPart).filter((part) => ["refund", "largeRefund"].includes(getToolName(part))) ?? [];
-	if (error && refunds.some(({ state }) => state === "approval-responded")) return <button onClick={() => sendMessage()}>Send the answer again</button>;
-	return refunds.filter((part) => part.state === "approval-requested").map((part) => {
+	const questions = refunds.filter((part) => part.state === "approval-requested").map((part) => {
 		const { euros } = /** @type {{euros: number}} */ (part.input);
 		const { id } = part.approval;
 		const words = getToolName(part) === "refund"
@@ -49,6 +48,8 @@ export function Approvals({ message, error, addToolApprovalResponse, sendMessage
 			: { text: `Waiting for staff to approve ${euros} euros.`, labels: { deny: "Cancel the request" } };
 		return <Question key={id} {...words} answer={(option) => answer(id, option)} />;
 	});
+	const mayBeUnsent = error && refunds.some(({ state }) => state === "approval-responded");
+	return <>{questions}{mayBeUnsent && <button onClick={() => sendMessage()}>Send the answer again</button>}</>;
 }
 
 /** @param {{text: string, labels?: Record<string, string>, answer: (option: string) => Promise<void>}} props */

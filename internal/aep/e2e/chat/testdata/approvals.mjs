@@ -63,10 +63,21 @@ export async function byStaff(alice) {
 	await button(tab, "Cancel the request").click();
 	await chat.ends("finished", "[largeRefund: denied] It was not approved.", refusal);
 
+	say("that button is still there beside a refund that she has allowed");
+	const both = "assistant: [refund: working] [largeRefund: needs approval]";
+	await chat.send(tab, "both refunds");
+	await button(tab, "Allow").click();
+	await chat.shows(both, waitingForStaff[1], "Send");
+	await chat.send(tab, "thanks");
+	chat.lines.pop();
+	await chat.shows(both, waitingForStaff[1], refusal, "Send");
+	await button(tab, "Cancel the request").click();
+	await chat.ends("finished", "[refund: done] [largeRefund: denied] Refunded 5 euros.", refusal);
+
 	await answerAsStaff(chat);
 	say("Regenerate leaves a paid refund on the page");
 	await button(tab, "Regenerate").last().click();
 	await chat.shows("That would remove a call that may have been approved. Send a new message instead.", "Send");
-	await eventually(() => site.payments.slice(earlier).map((line) => line.split(" with ")[0]), Array(2).fill("paid 500 euros to alice"));
+	await eventually(() => site.payments.slice(earlier).map((line) => line.split(" ")[1]), ["5", "500", "500"]);
 	await chat.close();
 }

@@ -7,7 +7,7 @@ import * as messages from "./messages.mjs";
 import { install, say, Site, startNetwork } from "./site.mjs";
 import { options, signIn } from "./user.mjs";
 
-/** Adds a tool that uses `ask`. @type {import("./site.mjs").Edit[]} */
+/** Adds a tool that uses `ask`, and steps with two calls. @type {import("./site.mjs").Edit[]} */
 const credit = [
 	["agent.mjs", "signal, keyOf,", "signal, ask, keyOf,"],
 	["agent.mjs", "tools: {", `tools: { credit: tool({
@@ -19,6 +19,7 @@ const credit = [
 	}),`],
 	["stand-ins.mjs", 'if (text === "refund")', `if (text === "credit") return call("credit", {});
 	if (text === "two credits") return [call("credit", {})[0], ...call("credit", {})];
+	if (text === "both refunds") return [call("refund", { euros: 5 })[0], ...call("largeRefund", { euros: 500 })];
 	if (text === "refund")`],
 ];
 install(options, "app", credit);
