@@ -88,7 +88,7 @@ func TestDefaults(t *testing.T) {
 		},
 		Module: aep.Module{
 			MaxBodyBytes: 16_777_216, MaxExportBytes: 64 << 20, Board: true, Push: true, Pace: true, UsageDays: 400, MaxBatchEvents: 10_000, MaxFrom: 500, WatchTick: time.Second,
-			Questions: keeper.Config{BudgetBytes: 1 << 30, Retention: 90 * 24 * time.Hour},
+			Questions: keeper.Config{BudgetBytes: 1 << 30, Retention: 190 * 24 * time.Hour},
 			History:   aep.History{MaxAge: 7 * 24 * time.Hour, Sync: true}, Cluster: aep.Cluster{Name: "sluice"},
 		},
 		Sync: syncserver.DefaultConfig(), Firehose: firehoseserver.DefaultSettings(), AEPWS: aepwsserver.DefaultSettings(),
@@ -160,7 +160,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		},
 		Module: aep.Module{
 			PushHosts: []string{"push.example:443"}, UsageDays: 18,
-			Questions:    keeper.Config{BudgetBytes: 1 << 30, Retention: 90 * 24 * time.Hour},
+			Questions:    keeper.Config{BudgetBytes: 1 << 30, Retention: 190 * 24 * time.Hour},
 			MaxBodyBytes: 3, MaxExportBytes: 33, MaxBatchEvents: 4, MaxFrom: 5, WatchTick: 17 * time.Millisecond, IngestRate: 10, IngestBurst: 11,
 			History: aep.History{MaxAge: 7 * 24 * time.Hour, Sync: true},
 			Cluster: aep.Cluster{Name: "sluice"},
