@@ -47,7 +47,7 @@ function add({ messages: saved, interrupts, allowed }, posted, hasAnswers) {
 	const places = new Map(saved.map(({ id }, at) => [id, at]));
 	const last = posted.at(-1);
 	const at = places.get(last?.id) ?? -1;
-	if (!hasAnswers && last?.role === "user" && saved[at]?.role === "user") {
+	if (interrupts.length === 0 && last?.role === "user" && saved[at]?.role === "user") {
 		if (at <= (places.get(allowed?.at) ?? -1)) throw new Refusal(409, approvedText);
 		return withResults([...saved.slice(0, at), last]);
 	}

@@ -180,6 +180,14 @@ export const postsOf = (one, two, watchful) => inThreads({
 		assert.deepEqual([logOf(id).inputs[1].resume, givenTo(id).slice(1)], [resume, ["The call was not allowed.", "hello"]]);
 	},
 
+	async "an edit counts, although its tab must cancel an expired interrupt with it"(id) {
+		const page = plain(one, id);
+		await page.send(`ask ${JSON.stringify([{ id: "i", reason: "tool_call", toolCallId: "c", expiresAt: "2020-01-01T00:00:00Z" }])}`);
+		page.setMessages([{ ...page.messages[0], content: "edited" }]);
+		await page.go({ resume: [{ interruptId: "i", status: "cancelled" }] });
+		assert.deepEqual(linesOf(page), ["edited", "re: edited"]);
+	},
+
 	async "if the worker dies after an Allow, the tab and the model hear that the call may have run"(id) {
 		const doomed = await Worker.start(impatient);
 		const page = plain(watchful, id);
