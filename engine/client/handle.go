@@ -77,6 +77,8 @@ func (c *Client) receive(command Command) {
 		}
 	case e.Type == typeRespond:
 		*j.ack = command.rejectLocked("invalid", "no such question is open", nil)
+	case stopsOneRun(e) && command.Session.hasRun:
+		*j.ack = command.rejectLocked("refused", "the run has ended", nil)
 	default:
 		*j.ack = command.rejectLocked("unsupported", "the agent has no handler for this command", nil)
 	}
@@ -89,11 +91,15 @@ func (c *Client) stoppedLocked(command *Event) (questions []*question, runs []*R
 	if command.Type != typeCancel {
 		return nil, nil
 	}
-	isForRun := command.Run != "" && value(command.Data).text("scope") == "run"
+	isForRun := stopsOneRun(command)
 	isSpared := func(run string) bool { return isForRun && run != "" && run != command.Run }
 	questions = slices.DeleteFunc(slices.Clone(c.asking[command.Session]), func(q *question) bool { return isSpared(q.Run) })
 	runs = slices.DeleteFunc(slices.Clone(c.runs[command.Session]), func(r *Run) bool { return isSpared(r.id) })
 	return questions, runs
+}
+
+func stopsOneRun(command *Event) bool {
+	return command.Type == typeCancel && command.Run != "" && value(command.Data).text("scope") == "run"
 }
 
 // repeatLocked queues an acknowledgement again. It may be older than its name's open

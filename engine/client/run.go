@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 )
 
-// maxFailureRunes bounds the message in run.failed.
-const maxFailureRunes = 2000
+const (
+	maxFailureRunes = 2000 // of the message in run.failed
+	maxPendingKeys  = 100  // that a run remembers for a Stop
+)
 
 // Run is one turn of an agent, from a prompt to its result. Its methods are those of its
 // session, and put its ID on their events.
@@ -21,10 +24,13 @@ type Run struct {
 	life       context.Context // ends when the run is stopped or over
 	cancel     context.CancelCauseFunc
 
+	withdrawals sync.WaitGroup // of pendingKeys, after a Stop
+
 	// Guarded by Client.mu.
-	keptAsks int      // calls of Ask with a key that are under way
-	stop     *runStop // nil unless it was cancelled
-	ended    bool     // its end is queued
+	pendingKeys []string // of its latest questions that have returned pending, oldest first
+	keptAsks    int      // calls of Ask with a key that are under way
+	stop        *runStop // nil unless it was cancelled
+	ended       bool     // its end is queued
 }
 
 // runStop says why a run was cancelled.
@@ -42,6 +48,9 @@ type runStop struct {
 // The run then ends as cancelled, and Run fails with [KindCancelled] whatever work returns.
 // A handler of control.cancel can refuse a Stop unless a question is open.
 // The run also ends as cancelled if work fails after the caller has cancelled ctx.
+//
+// A killed worker's run stays open. To end it, emit session.started before Run, but only
+// while no other worker runs in the session, as under a job's lock.
 func (s *Session) Run(ctx context.Context, prompt string, work func(context.Context, *Run) error) (err error) {
 	r := &Run{session: s, id: s.client.newID()}
 	r.attributes = Attributes{"run": r.id}
@@ -88,6 +97,7 @@ func (r *Run) start(ctx context.Context, prompt string) (err error) {
 		return s.releasedError()
 	}
 	s.emitLocked(p, r.attributes)
+	s.hasRun = true
 	c.runs[s.name] = append(c.runs[s.name], r)
 	return nil
 }
@@ -95,9 +105,9 @@ func (r *Run) start(ctx context.Context, prompt string) (err error) {
 // finish publishes the end for what the work has returned, and returns the error of Run.
 func (r *Run) finish(err error, isAbandoned bool) error {
 	typ, data := "run.finished", object{}
-	switch e, _ := errors.AsType[*Error](err); {
+	switch {
 	case err == nil:
-	case e != nil && e.Kind == KindPending:
+	case isPending(err):
 		data["summary"] = "Waits for an answer."
 	case isAbandoned:
 		typ = "run.cancelled"
@@ -108,6 +118,7 @@ func (r *Run) finish(err error, isAbandoned bool) error {
 		data["error"] = object{"type": fmt.Sprintf("%T", err), "message": fmt.Sprintf("%.*s", maxFailureRunes, err.Error())}
 	}
 	c := r.session.client
+	defer r.withdrawals.Wait() // the program may close its client next
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r.endLocked(typ, data)
@@ -138,9 +149,20 @@ func (r *Run) endLocked(typ string, data object) {
 
 // stopLocked cancels the work, unless the run is stopped or over.
 func (r *Run) stopLocked(by string, command *Command, why string) {
-	if r.stop == nil && !r.ended {
-		r.stop = &runStop{by, command, failure(KindCancelled, "", "the run was cancelled: %s", why)}
-		r.cancel(r.stop.err)
+	if r.stop != nil || r.ended {
+		return
+	}
+	r.stop = &runStop{by, command, failure(KindCancelled, "", "the run was cancelled: %s", why)}
+	r.cancel(r.stop.err)
+	if by != "control" {
+		return
+	}
+	for _, key := range r.pendingKeys {
+		r.withdrawals.Go(func() {
+			if _, err := r.session.Withdraw(context.WithoutCancel(r.life), key); err != nil {
+				r.session.client.problems.report(err)
+			}
+		})
 	}
 }
 
@@ -189,8 +211,9 @@ func (r *Run) Reply(o ReplyOptions) (*ReplyWriter, error) {
 }
 
 // Ask is [Session.Ask] for a question of the run. It fails with [KindCancelled] once the run is
-// stopped or over. A Stop of the run also withdraws a question with a key that Ask is waiting
-// for, and the withdrawal of such a question cancels the run.
+// stopped or over. A Stop of the run also withdraws the questions with a key that Ask is waiting
+// for, and the latest 100 that have returned [KindPending]. If Ask finds its question withdrawn,
+// that cancels the run.
 func (r *Run) Ask(ctx context.Context, asked Question) (Answer, error) {
 	if r.life.Err() != nil {
 		return Answer{}, cancelled(r.life)
@@ -220,6 +243,14 @@ func (r *Run) askKept(ctx context.Context, asked Question) (Answer, error) {
 
 	c.mu.Lock()
 	r.keptAsks--
+	isOpen := isPending(err)
+	if err == nil || isOpen {
+		r.pendingKeys = slices.DeleteFunc(r.pendingKeys, func(key string) bool { return key == asked.Key })
+	}
+	if isOpen {
+		r.pendingKeys = append(r.pendingKeys, asked.Key)
+		r.pendingKeys = r.pendingKeys[max(0, len(r.pendingKeys)-maxPendingKeys):]
+	}
 	isWithdrawn := hasReason(err, "withdrawn")
 	if isWithdrawn {
 		r.stopLocked("control", nil, "its question was withdrawn")
@@ -247,7 +278,12 @@ func (s *Session) withdrawForGood(ctx context.Context, asked Question) error {
 	return err
 }
 
-func (r *Run) isAskingKeptLocked() bool { return r.keptAsks > 0 }
+func (r *Run) isAskingKeptLocked() bool { return r.keptAsks+len(r.pendingKeys) > 0 }
+
+func isPending(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Kind == KindPending
+}
 
 func hasReason(err error, reason string) bool {
 	e, ok := errors.AsType[*Error](err)

@@ -47,6 +47,7 @@ type Session struct {
 	claimed  bool      // it has published since it was opened
 	ended    bool      // by session.ended
 	released bool      // by Release
+	hasRun   bool      // it uses Run. Otherwise it may have runs that the client does not know.
 
 	// Atomic.
 	origin atomic.Pointer[origin]

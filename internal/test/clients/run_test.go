@@ -101,7 +101,11 @@ func TestARunHasOneEnd(t *testing.T) {
 		if start := decode[object](t, events[0].Data); start["trigger"] != "user" || start["prompt"] != prompt || decode[answer](t, result.Steps[1]) != allowedByAlice {
 			t.Errorf("the run starts with %s, and returns %s", events[0].text, result.Steps)
 		}
-		wantRejection(t, "a Stop after the run", team.stopSession("finished", "", ""), "unsupported", "")
+		wantRejection(t, "a Stop of the session", team.stopSession("finished", "", ""), "unsupported", "")
+		wantJSON(t, "a late Stop's rejection", team.stopSession("finished", result.ID, "").Data, `{"reason":"refused","detail":"the run has ended"}`)
+		alice.do("emit", object{"session": "by-hand", "type": "run.started", "attributes": object{"run": "r"}})
+		team.await("by-hand", "run.started")
+		wantRejection(t, "a Stop of a run that the program has emitted", team.stopSession("by-hand", "r", ""), "unsupported", "")
 
 		message := strings.Repeat("é", 2001)
 		failing := alice.begin("run", object{"session": "failed", "steps": []object{{"op": "fail", "fail": message}}})
@@ -224,6 +228,34 @@ func TestAStopEndsARunAndItsKeptQuestion(t *testing.T) {
 		running.fails("cancelled")
 		team.wantEnd("close", "run.cancelled", `{"by":"shutdown"}`)
 		team.join("alice", nil).askKept("close", noWait, object{"session": "close"}).fails("pending")
+	})
+}
+
+// Covers R5100.
+func TestAStopWithdrawsItsRunsPendingQuestions(t *testing.T) {
+	forEachClient(t, func(t *testing.T, team *team) {
+		team.start()
+		alice, other := team.join("alice", object{"commands": []string{typeStop}}), team.join("alice", nil)
+		begin := func(session string, keys ...string) (call, event) {
+			var steps []object
+			for _, key := range keys {
+				steps = append(steps, object{"op": "ask", "prompt": prompt, "key": key, "wait": false, "swallow": true})
+			}
+			asked := "x.test." + keys[0] + ".asked"
+			running := alice.run(session, append(steps, object{"op": "emit", "type": asked}, waitStep)...)
+			return running, team.await(session, asked)
+		}
+		job := object{"session": "job"}
+
+		stopped, asked := begin("job", "a", "b", "a")
+		spared, _ := begin("job", "c")
+		wantAccepted(t, team.stopSession("job", asked.Run, `,"fail":"not now"`))
+		stopped.fails("cancelled")
+		alice.do("close", nil)
+		spared.fails("cancelled")
+		other.askKept("a", noWait, job).fails("cancelled/withdrawn")
+		other.askKept("b", noWait, job).fails("cancelled/withdrawn")
+		other.askKept("c", noWait, job).fails("pending")
 	})
 }
 

@@ -14,6 +14,8 @@ import { newID } from "./values.mjs";
 /** Returns the first 2,000 code points. @param {string} text */
 const cut = (text) => [...text.slice(0, 4000)].slice(0, 2000).join("");
 
+const maxPending = 100;
+
 const ended = new SluiceError("cancelled", "the run has ended");
 
 /** Has the getter of a run's signal. In an object literal, it would cost as much as two events. */
@@ -34,6 +36,8 @@ export class Run {
 	id = newID();
 	/** @type {Set<Wait>} the kept questions for which it waits */
 	waits = new Set();
+	/** @type {Set<string>} the keys of its latest questions that have returned pending */
+	pending = new Set();
 	#session;
 	/** @type {AbortController | undefined} made on demand, because it costs as much as several events */
 	#life;
@@ -54,6 +58,7 @@ export class Run {
 		const session = this.#session;
 		session.emit("run.started", { trigger: "user", prompt: prompt || undefined }, { run: this.id });
 		session.runs.set(this.id, this);
+		session.hasRun = true;
 		session.publisher.sessions.file(session);
 		try {
 			const result = await work(this.#handle());
@@ -73,7 +78,8 @@ export class Run {
 	stop(why, link = {}) {
 		if (this.#cancelled || !this.#session.runs.has(this.id)) return;
 		this.#cancel(why, "control", link);
-		this.#withdrawal = Promise.all([...this.waits].map((wait) => this.#withdraw(wait).catch((error) => this.#session.publisher.relay.report(error))));
+		const withdrawals = [...[...this.waits].map((wait) => this.#withdrawForGood(wait)), ...[...this.pending].map((key) => this.#withdraw(key))];
+		this.#withdrawal = Promise.all(withdrawals.map((each) => each.catch((error) => this.#session.publisher.relay.report(error))));
 	}
 
 	/** Ends the run at once, because its session is over. @param {string} why */
@@ -105,17 +111,21 @@ export class Run {
 		if (this.#cancelled) throw this.#cancelled.error;
 	}
 
-	/** @param {Wait} wait */
-	async #withdraw({ key, prompt, options }) {
-		const session = this.#session.handle;
+	/** @param {string} key */
+	async #withdraw(key) {
 		await Promise.resolve(); // the token function is the program's code too
+		await this.#session.handle.withdraw(key);
+	}
+
+	/** @param {Wait} wait */
+	async #withdrawForGood({ key, prompt, options }) {
 		try {
-			await session.withdraw(key);
+			await this.#withdraw(key);
 		} catch (/** @type {any} */ error) {
 			if (error.reason !== "unknown") throw error;
 			// The first request may still arrive, and must find the question withdrawn.
-			await session.ask(prompt, { ...options, wait: false, signal: undefined }).catch(() => {}); // the withdrawal tells whether that has worked
-			await session.withdraw(key);
+			await this.#session.ask(prompt, { ...options, wait: false, signal: undefined }).catch(() => {}); // the withdrawal tells whether that has worked
+			await this.#withdraw(key);
 		}
 	}
 
@@ -142,14 +152,26 @@ export class Run {
 		const wait = { key: options.key ?? "", prompt, options };
 		if (wait.key) this.waits.add(wait);
 		try {
-			const answer = await this.#session.ask(prompt, { ...options, run: this.id, signal }).finally(() => this.waits.delete(wait));
+			const answer = await this.#session.ask(prompt, { ...options, run: this.id, signal });
+			this.waits.delete(wait);
+			this.pending.delete(wait.key);
 			this.#checkCancelled();
 			return answer;
 		} catch (error) {
+			this.waits.delete(wait);
+			if (error instanceof SluiceError && error.kind === "pending") this.#notePending(wait.key);
 			// A framework would show this error to the model, and go on.
 			if (error instanceof SluiceError && error.reason === "withdrawn") this.stop("its question was withdrawn");
 			throw error;
 		}
+	}
+
+	/** @param {string} key */
+	#notePending(key) {
+		this.pending.delete(key);
+		this.pending.add(key);
+		const [oldest = ""] = this.pending;
+		if (this.pending.size > maxPending) this.pending.delete(oldest);
 	}
 
 	/** @returns {api.Run} */

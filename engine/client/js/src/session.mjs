@@ -23,6 +23,8 @@ export class Session {
 	writers = new Set();
 	/** @type {Map<string, Run>} by ID */
 	runs = new Map();
+	/** Whether the program uses run. One that emits its own starts has runs that the client does not know. */
+	hasRun = false;
 	/** @type {Json} of all its events */
 	attributes = {};
 	/** @type {"open" | "ended" | "released"} Only an open one keeps its claim. The program may open an ended one again. */
@@ -190,6 +192,7 @@ export class Session {
 		return {
 			questions: [...this.questions.values()].filter(({ origin }) => isMeant(origin.run)),
 			runs: [...this.runs.values()].filter(({ id }) => isMeant(id)),
+			isForOneRun,
 		};
 	}
 }

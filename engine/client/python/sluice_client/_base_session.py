@@ -27,6 +27,7 @@ class BaseSession(ABC):
         self._has_emitted = False  # in its own epoch
         self._is_exclusive = False
         self._has_ended = False
+        self._has_run = False  # the client does not know runs that emit has begun
         self._is_released = False  # by a call of release, which is final
 
     @property

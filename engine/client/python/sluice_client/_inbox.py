@@ -61,11 +61,16 @@ class _Acknowledgement(NamedTuple):
 _handling: ContextVar[_Job | None] = ContextVar("handling", default=None)
 
 
+def _stopped_run(command: Event) -> str:
+    """Returns the run that a command stops, if it is a Stop for one run."""
+    is_for_run = child(command, "data").get("scope") == "run"
+    return string(command, "run") if is_for_run and command["type"] == CANCEL else ""
+
+
 def _spares(stop: Event, other: str) -> bool:
     """Reports whether a Stop is for one run, and other names another (R3401)."""
-    run = string(stop, "run")
-    is_for_run = run != "" and child(stop, "data").get("scope") == "run"
-    return is_for_run and other not in ("", run)
+    run = _stopped_run(stop)
+    return run != "" and other not in ("", run)
 
 
 class Inbox:
@@ -129,7 +134,7 @@ class Inbox:
             job.runs = [run for run in runs if not _spares(stop, run.id)]
             stopped = [q for q in questions.values() if not _spares(stop, q.run)]
             # Only while no question is open can a handler refuse (R5100).
-            is_asking = stopped or any(run.waits for run in job.runs)
+            is_asking = stopped or any(run.waits or run.pending for run in job.runs)
             if is_asking or (job.runs and CANCEL not in self._handlers):
                 self._stop(job, stopped)
         if job.type in self._handlers:
@@ -137,6 +142,8 @@ class Inbox:
         elif job.type == RESPOND:
             raise Rejection("invalid", "no such question is open")
         elif not job.is_acknowledged:
+            if _stopped_run(command.event) and command.session._has_run:
+                raise Rejection("refused", "the run has ended")
             raise Rejection("unsupported", "the agent has no handler for this command")
 
     def _answer(self, job: _Job, asking: Asking) -> None:

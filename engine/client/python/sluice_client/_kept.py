@@ -115,9 +115,13 @@ class KeptQuestions:
         work = call.outcome() if wait else call.state()
         reply = await self._run(work, run, partial(self._stop, call, session, key))
         state = string(reply, "state")
+        if run and state == "open":
+            run.note_pending(key, partial(self._stop, None, session, key))
         if state != "answered":
             unknown = ("refused", f"the question is {state}", state)
             raise SluiceError(*_ERRORS.get(state, unknown))
+        if run:
+            run.pending.pop(key, None)
         given, by = child(reply, "answer"), string(reply, "by")
         option, text = string(given, "option"), string(given, "text")
         try:
@@ -184,18 +188,23 @@ class KeptQuestions:
         query = urlencode({"session": session, "key": key}, errors="surrogatepass")
         return await _Call(self._relay, "DELETE", f"/questions?{query}").state()
 
-    async def _withdraw_for_good(self, call: "_Call", session: str, key: str) -> None:
+    async def _withdraw_for_good(
+        self, call: "_Call | None", session: str, key: str
+    ) -> None:
         try:
             await self._delete(session, key)
         except SluiceError as error:
-            if error.reason != "unknown":
+            if error.reason != "unknown" or not call:
                 raise
             # The first request may still arrive, and must find the question withdrawn.
             await call.state()
             await self._delete(session, key)
 
-    def _stop(self, call: "_Call", session: str, key: str) -> None:
-        """Withdraws a call's question in a task of its own, as the caller's may end."""
+    def _stop(self, call: "_Call | None", session: str, key: str) -> None:
+        """Withdraws a question in a task of its own, as the caller's may end.
+
+        call is the one that is still under way, if any.
+        """
 
         async def withdraw() -> None:
             failure = f"the question {key} of a stopped run may still be open"

@@ -7,6 +7,7 @@ from ._errors import SluiceError, describe
 from ._events import Event, new_id
 
 _MAX_MESSAGE_LENGTH = 2000
+_MAX_PENDING = 100
 
 Ending = tuple[str, Event, dict[str, str]]  # an event's type, data and attributes
 
@@ -25,6 +26,8 @@ class OpenRun:
         self.is_abandoned = False  # cancelled by its own client, and not by a Stop
         # Each ends a wait for a kept question, and with True the question too.
         self.waits: set[Callable[[bool], None]] = set()
+        # By key, each withdraws one of the latest questions that have returned pending.
+        self.pending: dict[str, Callable[[], None]] = {}
         self._interrupt = interrupt
         self._cancellation: Ending | None = None
 
@@ -42,6 +45,15 @@ class OpenRun:
         self._cancellation = "run.cancelled", {"by": by}, order
         self._interrupt()
         self.end_waits(withdraws=not self.is_abandoned)
+        if not self.is_abandoned:
+            for withdraw in self.pending.values():
+                withdraw()
+
+    def note_pending(self, key: str, withdraw: Callable[[], None]) -> None:
+        self.pending.pop(key, None)
+        self.pending[key] = withdraw
+        if len(self.pending) > _MAX_PENDING:
+            del self.pending[next(iter(self.pending))]
 
     def end_waits(self, withdraws: bool) -> None:
         while self.waits:

@@ -163,8 +163,9 @@ class Run:
     async def ask(self, prompt: str, **options: Unpack[AskOptions]) -> Answer:
         """Is Session.ask for a question of this run.
 
-        A Stop of the run withdraws the question, also one with a key, and a Stop of
-        the question cancels the run. After a Stop, it raises "cancelled".
+        A Stop of the run withdraws the question, also one with a key, and the latest
+        100 that have raised "pending". A Stop of the question for which it waits
+        cancels the run. After a Stop, it raises "cancelled".
         """
         run = self._open
         run.check()
