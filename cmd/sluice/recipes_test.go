@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
-	"os/exec"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/testrig/manual"
@@ -12,38 +14,60 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/slow"
 )
 
-// TestRecipes runs the code of docs/frameworks.md, as it is written there, with the real frameworks.
+// TestRecipes runs the JavaScript files of docs/examples/worker, with the real frameworks.
 func TestRecipes(t *testing.T) {
 	if !slow.On() {
 		t.Skip("slow: run make test-recipes")
 	}
-	f := func(heading, name string, test func(*recipeWorld)) {
-		t.Run(heading+"/"+name, func(t *testing.T) {
-			if heading == "Plain Python" && exec.Command("python3", "-c", "import websockets.asyncio").Run() != nil {
-				t.Skip("this test needs Python with websockets: run make test-recipes")
+	f := func(framework, name string, test func(*recipeWorld)) {
+		t.Run(cmp.Or(framework, "core")+"/"+name, func(t *testing.T) { test(newRecipeWorld(t, framework)) })
+	}
+	f("", "failed payment", recipeRetriesAFailedPaymentForADay)
+	f("", "dead questions", recipeAsksAgainOrEndsAtDeadQuestions)
+	f("", "ended", recipeEndsWithoutAnOpenQuestion)
+	f("", "fleets", recipeKeepsAJobInItsFleet)
+	f("", "sweep", recipeSweepsOnlyWhatCanGoOn)
+	f("", "killed run", recipeEndsAKilledWorkersRun)
+	for _, framework := range []string{"openai", "langgraph"} {
+		f(framework, "woken by answers", recipeIsWokenByAnswers)
+		f(framework, "woken twice", recipeIsWokenTwice)
+		f(framework, "every mishap", recipePaysOnceThroughEveryMishap)
+		f(framework, "misfit calls", recipeReportsMisfitCallsUpToItsLimit)
+		f(framework, "stopped", recipeStopsWhileTheModelThinks)
+	}
+	f("openai", "inner agents", openAIRecipeTellsInnerAgentsApart)
+	f("claude", "answered", claudeRecipeObeysAnswers)
+	f("claude", "question", claudeRecipeAsksForText)
+	f("claude", "subagent", claudeRecipeCountsASubagentOnce)
+	f("claude", "limit", claudeRecipeEndsAtItsLimit)
+	f("claude", "stopped", recipeStopsWhileTheModelThinks)
+}
+
+func TestTheRecipesPageQuotesItsFiles(t *testing.T) {
+	quotations := 0
+	for _, e := range manual.Examples(manual.Page(t, recipesPage)) {
+		name, ok := strings.CutPrefix(e.Argument, "quoted from ")
+		if !ok {
+			continue
+		}
+		quotations++
+		file := strings.Join(strings.Fields(manual.Page(t, "examples/worker/"+name)), " ")
+		for paragraph := range strings.SplitSeq(e.Text, "\n\n") {
+			if !strings.Contains(file, strings.Join(strings.Fields(paragraph), " ")) {
+				t.Errorf("%s lacks this code of line %d:\n%s", name, e.Line, paragraph)
 			}
-			test(newRecipeWorld(t, heading))
-		})
+		}
 	}
-	for _, heading := range []string{"OpenAI Agents SDK", "LangGraph"} {
-		f(heading, "woken by answers", recipeIsWokenByAnswers)
-		f(heading, "woken twice", recipeIsWokenTwice)
-		f(heading, "killed", recipeIsKilledAtEveryStep)
-		f(heading, "failed payment", recipeRetriesAFailedPayment)
-		f(heading, "dead questions", recipeEndsAtDeadQuestions)
-		f(heading, "stopped", recipeStopsWhileTheModelThinks)
+	if quotations == 0 {
+		t.Error("the page quotes nothing")
 	}
-	f("Claude Agent SDK", "answered", claudeRecipeObeysAnswers)
-	f("Claude Agent SDK", "stopped", recipeStopsWhileTheModelThinks)
-	f("Plain Python", "answered", pythonRecipeObeysAnswers)
-	f("Plain Python", "stopped", pythonRecipeStops)
 }
 
 const badEnds = `select(.type == "run.cancelled" or .type == "run.failed") | .type + " by " + .sluiceby`
 
 func recipeIsWokenByAnswers(w *recipeWorld) {
 	prompt := w.refunds(900, 20)
-	create := manual.ExampleUnder(w.T, recipesPage, "The worker", "sh").Text
+	create := manual.ExampleUnder(w.T, recipesPage, "Create a job", "sh").Text
 	waker := w.StartScript("node wake.mjs", "")
 	w.want(strings.Replace(create, "Refund 120 euros", prompt, 1), "ticket-9: pending")
 	w.answer("ada", `--values '{"euros":800}'`)
@@ -80,71 +104,204 @@ func recipeIsWokenTwice(w *recipeWorld) {
 	w.wantPricedTotals("job")
 }
 
-func recipeIsKilledAtEveryStep(w *recipeWorld) {
-	prompt := w.refunds(900)
+// Two approvers, a kill after every step, a deploy, a model that keeps failing, and a payment service that forgets.
+func recipePaysOnceThroughEveryMishap(w *recipeWorld) {
+	var isDown atomic.Bool
+	prompt := w.model.Script(refundOf(900.004), scriptmodel.Step{From: func(string) scriptmodel.Step {
+		if isDown.Load() {
+			return scriptmodel.Fail()
+		}
+		return scriptmodel.Step{Text: "Done."}
+	}})
 	// Each wake-up comes twice, and is repeated until a worker survives it.
 	wake := func(phase int, want string) {
 		w.T.Helper()
 		worker := fmt.Sprintf("KILL=killed/%d %s job %s", phase, probed, prompt)
-		for range 50 {
-			out := w.RunScript(fmt.Sprintf("(%[1]s || test $? = 137) & (%[1]s || test $? = 137); wait $!", worker))
-			if strings.Contains(out, "job: ") {
-				w.want(worker, want)
+		for range 30 {
+			if strings.Contains(w.RunScript(fmt.Sprintf("%[1]s & %[1]s || true; wait", worker)), want) {
 				return
 			}
 		}
-		w.T.Fatal("no worker survives")
+		w.T.Fatalf("no worker has printed %q:\n%s", want, w.Read(w.Last))
 	}
 	wake(1, "job: pending")
-	w.answer("ada", `--values '{"euros":800}'`)
+	w.edit("shop.mjs", "Refund up to", "Pay back")
+	w.answer("ada", `--values '{"euros":800.004}'`)
 	wake(2, "job: pending")
+	w.edit("shop.mjs", "Do you agree?", "Is that right?")
+	w.edit("shop.mjs", `"ada", "bob"`, `"carol"`)
+	w.want("node worker.mjs job", "job: pending")
 	w.wantPayments("")
-	w.answer("bob", "--option allow")
-	wake(3, "job: "+scriptmodel.Finished(prompt))
+	w.RunScript("! AEP_TOKEN=bob sluice control respond --yes --option allow --session job")
+	w.answer("carol", "--option allow")
+
+	isDown.Store(true)
+	wake(3, scriptmodel.Failure)
+	for range 2 {
+		w.passADay()
+		w.RunScript("! node worker.mjs job")
+		w.Await(scriptmodel.Failure, w.Last)
+	}
+	isDown.Store(false)
+	wake(4, "job: Done.")
 
 	w.wantPayments("A1 800")
-	w.want("sluice approvals --json | jq -r .state", "taken\ntaken")
-	save := "saved"
-	if w.has("graph.db") {
-		save = "checkpoint 1"
-	}
-	for _, point := range []string{"1/%s " + save, "1/%s first question", "2/%s first question", "2/%s second question", "3/%s second question", "3/%s payments", "3/%s outcome"} {
-		for _, when := range []string{"before", "after"} {
-			if name := fmt.Sprintf(point, when); !w.has("killed/" + name) {
-				w.T.Errorf("no worker was killed at %s", name)
-			}
+	w.wantQuestions(`\(.state) \(.by): \(.prompt)`,
+		"taken ada: Refund up to 900 euros on invoice A1?", "taken carol: ada has allowed 800 euros on invoice A1. Do you agree?")
+	const answered = "prompt answer prompt answer"
+	for _, point := range []string{
+		"1/save 0 prompt", "1/first question", "2/first question", "2/save 0 prompt answer", "2/second question", "3/second question", "3/payment",
+		"3/save 0 " + answered + ` isPaid":false`, "3/save 0 " + answered + ` isPaid":true`, "4/save 0 " + answered + ` isPaid":true outcome`,
+	} {
+		if !w.has("killed/" + point) {
+			w.T.Errorf("no worker was killed after %s", point)
 		}
 	}
-	w.T.Log("kills and tries to pay:", strings.Fields(w.RunScript("find killed -type f | wc -l; wc -l <tried")))
 }
 
-func recipeRetriesAFailedPayment(w *recipeWorld) {
-	prompt := w.refunds(120)
-	w.want("node worker.mjs job "+prompt, "job: pending")
-	w.answer("ada", `--values '{"euros":120}'`)
-	w.RunScript("! FAIL=1 " + probed + "job")
-	w.Await("the bank does not answer", w.Last)
-	w.StartScript("node wake.mjs", "job: "+scriptmodel.Finished(prompt))
+func refundOf(euros float64) scriptmodel.Step {
+	return scriptmodel.Use("refund", map[string]any{"invoice": "A1", "euros": euros})
+}
+
+func recipeRetriesAFailedPaymentForADay(w *recipeWorld) {
+	fail := func(job, euros string) {
+		w.want("node worker.mjs "+job+" "+euros, job+": pending")
+		w.answer("ada", `--values '{"euros":`+euros+`}'`)
+		w.RunScript("! FAIL=1 " + probed + job)
+		w.Await("the bank does not answer", w.Last)
+	}
+	fail("soon", "120")
+	w.want("node worker.mjs soon", "soon: Paid 120 euros on invoice A1.")
 	w.wantPayments("A1 120")
+
+	fail("late", "30")
+	w.passADay()
+	w.StartScript("node wake.mjs", "late: failed: ...check by hand\nlate: check the payment blue/late/call by hand\nswept")
+	w.wantPayments("A1 120\nA1 30")
+	w.wantRow("late", "idle failed")
 }
 
-func recipeEndsAtDeadQuestions(w *recipeWorld) {
-	prompt := w.refunds(120)
-	w.want("node worker.mjs stopped "+prompt, "stopped: pending")
+// wantRow checks a session's state, and how its last run has ended.
+func (w *recipeWorld) wantRow(session, want string) {
+	w.T.Helper()
+	w.want(`sluice sessions --since 1h --json | jq -r 'select(.session == "`+session+`") | "\(.state) \(.last_run.outcome)"'`, want)
+}
+
+func recipeAsksAgainOrEndsAtDeadQuestions(w *recipeWorld) {
+	w.want("node worker.mjs stopped 120", "stopped: pending")
 	w.stop(w.asking() + " --scope session")
 	w.want("node worker.mjs stopped", "stopped: stopped")
 
-	w.want("node worker.mjs reworded "+prompt, "reworded: pending")
+	w.want("node worker.mjs unsaved 120", "unsaved: pending")
 	w.answer("ada", `--values '{"euros":120}'`)
-	w.want("sed -i.old 's/Refund up to/Pay back/' shop.mjs; node worker.mjs reworded", "reworded: differs")
-
-	w.want("node worker.mjs revoked "+prompt, "revoked: pending")
-	w.answer("ada", `--values '{"euros":120}'`)
-	w.Serve("sed -i.old /ada/d access.toml; unset AEP_TOKEN; SLUICE_HISTORY=64MiB exec sluice serve --surfaces aep --access access.toml")
-	w.want("node worker.mjs revoked", "revoked: void")
-
-	w.want(`node -e 'import("./jobs.mjs").then(({ unfinished }) => console.log(unfinished()))'`, "[]")
+	w.RunScript("! DIE='first question' " + probed + "unsaved")
+	w.edit("shop.mjs", `"ada", `, "")
+	w.want("node worker.mjs unsaved", "unsaved: pending")
 	w.wantPayments("")
+	w.answer("bob", `--values '{"euros":100}'`)
+	w.want("node worker.mjs unsaved", "unsaved: Paid 100 euros on invoice A1.")
+
+	w.want("node worker.mjs restored 20", "restored: pending")
+	w.asking()
+	w.Serve("sluice history backup backup.db; sluice history restore backup.db; " + recipesServe)
+	w.want("node worker.mjs restored", "restored: pending")
+	w.answer("bob", `--values '{"euros":20}'`)
+	w.want("node worker.mjs restored", "restored: Paid 20 euros on invoice A1.")
+
+	w.wantQuestions(`\(.session) \(.key) \(.state)`,
+		"restored call void", "restored call#2 taken", "stopped call withdrawn", "unsaved call taken", "unsaved call#2 taken")
+	if got := w.sql("bank.db", "SELECT idempotency_key FROM payments ORDER BY 1"); got != "blue/restored/call\nblue/unsaved/call" {
+		w.T.Errorf("the payments' keys are:\n%s", got)
+	}
+
+	w.edit("once.mjs", "wait: false", "timeout: 1")
+	w.want("node worker.mjs late 20", "late: expired")
+}
+
+func recipeEndsWithoutAnOpenQuestion(w *recipeWorld) {
+	w.want("node worker.mjs job 120", "job: pending")
+	w.Save("agent.mjs", `export function advance() { throw new Error("broken"); }`)
+	w.edit("worker.mjs", "maxFailures = 100", "maxFailures = 2")
+	w.RunScript("! node worker.mjs job")
+	w.RunScript("! DIE='save 0 prompt outcome' " + probed + "job")
+	w.wantQuestions(`\(.state)`, "open")
+	w.StartScript("node wake.mjs", "job: failed: broken")
+	w.wantQuestions(`\(.state)`, "withdrawn")
+}
+
+func recipeKeepsAJobInItsFleet(w *recipeWorld) {
+	const green = "AEP_TOKEN=$GREEN "
+	w.want("node worker.mjs job 120", "job: pending")
+	w.RunScript("! " + green + "node worker.mjs job")
+	w.Await("the fleet green has no job job", w.Last)
+	w.StartScript(green+"node wake.mjs", "swept the fleet green")
+	w.want(green+"sluice approvals --json 2>/dev/null", "")
+
+	w.want(green+"node worker.mjs job 30", "job: pending")
+	w.want(green+"sluice approvals --json | jq -r .prompt", "Refund up to 30 euros on invoice A1?")
+	w.Serve("export AEP_TOKEN_FILE=etc/sluice/tokens; " + recipesServe)
+	w.RunScript("! AEP_TOKEN=$(tail -n 1 etc/sluice/tokens) node worker.mjs job")
+	w.Await("exactly one fleet", w.Last)
+}
+
+func recipeSweepsOnlyWhatCanGoOn(w *recipeWorld) {
+	sweep := func(want string) {
+		w.T.Helper()
+		stop := w.Start(manual.Example{Language: "sh", Text: "node wake.mjs", Argument: "swept"})
+		stop()
+		if got := strings.TrimSpace(w.Read(w.Last)); got != want+"swept the fleet blue" {
+			w.T.Errorf("wake.mjs printed:\n%s\nwant first:\n%s", got, want)
+		}
+	}
+	w.want("node worker.mjs waiting 120", "waiting: pending")
+	w.RunScript("! DIE='save 0 prompt' " + probed + "unasked 20")
+	sweep("unasked: pending\n")
+	sweep("")
+	w.edit("shop.mjs", `"you", "ada"`, `"carol", "you"`)
+	sweep("waiting: pending\nunasked: pending\n")
+	w.wantQuestions(`\(.from | sort | join(" "))`, "bob carol you", "bob carol you")
+	sweep("")
+}
+
+func recipeEndsAKilledWorkersRun(w *recipeWorld) {
+	w.Save("agent.mjs", `export const advance = () => new Promise(() => setInterval(() => {}, 1000));`)
+	kill := w.Start(manual.Example{Language: "sh", Text: "node worker.mjs job 120"})
+	w.StartScript("sluice tail --since all --session job", "run.started")
+	kill()
+	w.Save("agent.mjs", `export function advance() { throw new Error("broken"); }`)
+	w.RunScript("! node worker.mjs job")
+	w.wantRow("job", "idle failed")
+}
+
+func recipeReportsMisfitCallsUpToItsLimit(w *recipeWorld) {
+	prompt := w.model.Script(refundOf(0.5), scriptmodel.Use("refund", map[string]any{"invoice": 7}))
+	w.want("node worker.mjs misfit "+prompt, "misfit: "+scriptmodel.Finished(prompt))
+
+	w.RunScript("node worker.mjs endless " + w.model.Script(slices.Repeat([]scriptmodel.Step{refundOf(0.5)}, 30)...))
+	w.Await("endless: failed: ", w.Last)
+	w.wantRow("endless", "idle failed")
+	w.wantQuestions(`\(.key)`)
+}
+
+func openAIRecipeTellsInnerAgentsApart(w *recipeWorld) {
+	w.edit("openai.mjs", "tools: [refundTool]",
+		`tools: ["one", "two"].map((name) => new Agent({ name, model, tools: [refundTool] }).asTool({ toolName: name, toolDescription: name }))`)
+	delegate := func(name string) scriptmodel.Call {
+		return scriptmodel.Call{Name: name, Input: map[string]any{"input": w.model.Script(refundOf(120))}}
+	}
+	prompt := w.model.Script(scriptmodel.Step{Calls: []scriptmodel.Call{delegate("one"), delegate("two")}})
+	worker := "OPENAI_BASE_URL=$OPENAI_BASE_URL" + oneCallID + " node worker.mjs job " + prompt
+	w.want(worker, "job: pending")
+	w.answer("ada", `--values '{"euros":80}'`)
+	w.want(worker, "job: pending")
+	w.answer("ada", "--option deny --text twice")
+	w.want(worker, "job: "+scriptmodel.Finished(prompt))
+	w.wantQuestions(`\(.key) \(.state)`, "1/0/call_1 taken", "1/1/call_1 denied")
+	w.wantPayments("A1 80")
+	if !w.model.Saw("Paid 80 euros") || !w.model.Saw("Denied by ada. twice") {
+		w.T.Error("the model was not told both results")
+	}
+	w.wantPricedTotals("job")
 }
 
 // stopWhileThinking starts a command with a prompt that the model holds until release is
@@ -168,6 +325,7 @@ func recipeStopsWhileTheModelThinks(w *recipeWorld) {
 }
 
 func claudeRecipeObeysAnswers(w *recipeWorld) {
+	w.Save(".claude/settings.json", `{"permissions": {"allow": ["Bash(touch:*)"]}}`)
 	prompt := w.model.Script(scriptmodel.Ask("touch allowed").After("I need two files."), scriptmodel.Ask("touch denied"))
 	out := w.StartScript("node worker.mjs job "+prompt+" && echo exited", "")
 	w.answer("ada", "--option allow")
@@ -187,24 +345,35 @@ func claudeRecipeObeysAnswers(w *recipeWorld) {
 	}
 }
 
-func pythonRecipeObeysAnswers(w *recipeWorld) {
-	prompt := w.refunds(120, 20)
-	out := w.StartScript("python3 agent.py job "+prompt+" && echo exited", "")
-	w.answer("ada", "--option allow")
-	w.answer("ada", "--option deny --text 'too late'")
+func claudeRecipeAsksForText(w *recipeWorld) {
+	options := []map[string]any{{"label": "A1", "description": "The first"}, {"label": "A2", "description": "The second"}}
+	question := map[string]any{"question": "Which invoice?", "header": "Invoice", "options": options, "multiSelect": false}
+	prompt := w.model.Script(scriptmodel.Use("AskUserQuestion", map[string]any{"questions": []any{question}}))
+	out := w.StartScript("node worker.mjs job "+prompt+" && echo exited", "")
+	w.answer("ada", "--text 'the one from March'")
 	w.Await("exited", out)
-	if !w.model.Saw("Paid.") || !w.model.Saw("Denied by ada. too late") {
-		w.T.Error("the model was not told both results")
+	w.wantEvents("job", `select(.type == "attention.requested").data.prompt`, "Which invoice? (A1, A2)")
+	if !w.model.Saw("the one from March") {
+		w.T.Error("the model was not told the answer")
 	}
-	const requested, completed = "tool.requested refund", "tool.completed refund"
-	w.wantShown("job", "A refund is due.", requested, completed, requested, completed, scriptmodel.Finished(prompt))
-	w.wantPricedTotals("job")
 }
 
-func pythonRecipeStops(w *recipeWorld) {
+// A subagent that ends after the first result brings a second one.
+func claudeRecipeCountsASubagentOnce(w *recipeWorld) {
 	release := make(chan struct{})
-	out := w.stopWhileThinking("python3 agent.py", release)
-	close(release) // Python waits for the request's thread before it exits
-	w.Await("SluiceError\nexited", out)
-	w.wantShown("job")
+	inner := w.model.Script(scriptmodel.Step{Text: "Three invoices.", Hold: release})
+	prompt := w.model.Script(scriptmodel.Use("Agent", map[string]any{"description": "Count", "prompt": inner, "subagent_type": "general-purpose"}))
+	out := w.StartScript("node worker.mjs job "+prompt+" && echo exited", "")
+	w.StartScript("sluice tail --since all --json --session job", scriptmodel.Finished(prompt))
+	close(release)
+	w.Await("exited", out)
+	w.wantTotals("job")
+}
+
+func claudeRecipeEndsAtItsLimit(w *recipeWorld) {
+	w.edit("claude.mjs", "settingSources: [],", "settingSources: [], maxTurns: 1,")
+	prompt := w.model.Script(scriptmodel.Shell("pwd"), scriptmodel.Shell("pwd"))
+	w.want("node worker.mjs job "+prompt, "job: failed: the agent has reached a limit: error_max_turns")
+	w.wantTotals("job")
+	w.RunScript("! node worker.mjs down " + w.model.Script(scriptmodel.Fail()))
 }

@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,7 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
 )
 
-// frameworks must stay outside internal, where .ci/check-js installs all such lists.
+// frameworks are also installed by .ci/check-js, for their types.
 var frameworks = nodetest.Packages{
 	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
 	Names: []string{
@@ -28,67 +30,105 @@ var frameworks = nodetest.Packages{
 
 const (
 	recipesPage   = "frameworks.md"
-	recipesAccess = `grant = [
-  { name = "worker", token = "worker", may = ["publish", "observe"] },
-  { name = "ada", token = "ada", may = ["observe", "control"] },
-  { name = "bob", token = "bob", may = ["observe", "control"] },
-]`
+	recipesAccess = "etc/sluice/access.toml"
+	recipesServe  = "unset AEP_TOKEN; SLUICE_HISTORY=64MiB exec sluice serve --surfaces aep --access " + recipesAccess
 )
 
-// recipeWorld is a relay, a scripted model, and a folder with the page's files and one recipe.
+// recipeWorld is a team's relay, a scripted model, and a copy of docs/examples/worker.
+// AEP_TOKEN is the invitation that docs/team.md gives a worker, in the fleet blue.
+// GREEN is the same in the fleet green. The tokens of ada, bob and carol are their names.
 type recipeWorld struct {
 	*manual.Runner
 	model *scriptmodel.Model
 	seen  map[string]bool
 }
 
-func newRecipeWorld(t *testing.T, heading string) *recipeWorld {
+// newRecipeWorld makes agent.mjs use a framework's file, such as "openai". With "", it has no model:
+// its prompt is the amount of one refund.
+func newRecipeWorld(t *testing.T, framework string) *recipeWorld {
 	model := &scriptmodel.Model{Deltas: true}
-	api := httptest.NewServer(model)
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, oneCallID) {
+			w = oneCallIDWriter{w}
+		}
+		model.ServeHTTP(w, r)
+	}))
 	t.Cleanup(api.Close)
 	python, err := filepath.Abs(repository + "/engine/client/python")
 	fixture.NoError(t, err)
-	r := manual.NewRunner(t, "AEP_TOKEN=worker", "NODE_COMPILE_CACHE=.compiled", "PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1",
+	r := manual.NewRunner(t, "NODE_COMPILE_CACHE=.compiled", "PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1",
 		"OPENAI_BASE_URL="+api.URL, "OPENAI_API_KEY=scripted", "OPENAI_AGENTS_DISABLE_TRACING=1", "LANGSMITH_TRACING=false",
 		"ANTHROPIC_BASE_URL="+api.URL, "ANTHROPIC_API_KEY=scripted", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC=1", "ENABLE_TOOL_SEARCH=false")
-	for _, e := range manual.Examples(manual.Page(t, recipesPage)) {
-		switch {
-		case e.Mode == "file":
-			r.Save(e.Argument, e.Text)
-		case e.Heading == heading && e.Language == "python":
-			r.Save("agent.py", e.Text)
-		case e.Heading == heading:
-			r.Save("agent.mjs", e.Text)
-			r.RunScript("ln -s '" + frameworks.Modules(t) + "'/* node_modules")
-		}
+	w := &recipeWorld{r, model, map[string]bool{}}
+	fixture.NoError(t, os.CopyFS(r.Dir, os.DirFS(manual.Path(t, "examples/worker"))))
+	if framework == "" {
+		r.Save("agent.mjs", `import { refund } from "./shop.mjs";
+			export const advance = (work) => refund(work, "call", { invoice: "A1", euros: Number(work.job.prompt) });`)
+	} else {
+		w.edit("agent.mjs", "./openai.mjs", "./"+framework+".mjs")
+		r.RunScript("ln -s '" + frameworks.Modules(t) + "'/* node_modules")
 	}
 	r.Save("probe.mjs", recipeProbe)
-	r.Save("access.toml", recipesAccess)
-	r.Serve("chmod 600 access.toml; unset AEP_TOKEN; SLUICE_HISTORY=64MiB exec sluice serve --surfaces aep --access access.toml")
-	return &recipeWorld{r, model, map[string]bool{}}
+
+	r.RunScript("sluice init --root . --domain relay.sluice.test")
+	r.Env = append(r.Env, "AEP_TOKEN="+w.invite("blue"), "GREEN="+w.invite("green"))
+	access := r.Read(filepath.Join(r.Dir, recipesAccess))
+	for _, name := range []string{"ada", "bob", "carol"} {
+		access += fmt.Sprintf("\n[[grant]]\nname = %[1]q\ntoken = %[1]q\nfleet = \"blue\"\nmay = [\"observe\", \"control\"]\n", name)
+	}
+	r.Save(recipesAccess, access)
+	r.Serve(recipesServe)
+	return w
+}
+
+// invite returns a worker's invitation to a fleet.
+func (w *recipeWorld) invite(fleet string) string {
+	command := manual.ExampleUnder(w.T, "team.md", "A token for a worker", "sh").Text
+	command = strings.NewReplacer("sudo ", "", "blue", fleet, "\n", "").Replace(command)
+	return strings.TrimSpace(w.RunScript(command + " --root . --address http://127.0.0.1:8787 2>/dev/null"))
+}
+
+// edit replaces a text that a file must have, as a deploy would.
+func (w *recipeWorld) edit(file, from, to string) {
+	w.T.Helper()
+	text := w.Read(filepath.Join(w.Dir, file))
+	if !strings.Contains(text, from) {
+		w.T.Fatalf("%s lacks %q", file, from)
+	}
+	w.Save(file, strings.ReplaceAll(text, from, to))
+}
+
+// oneCallID, after OPENAI_BASE_URL, gives all calls of the tool refund one ID.
+const oneCallID = "/one-call-id"
+
+type oneCallIDWriter struct{ http.ResponseWriter }
+
+var refundCallID = regexp.MustCompile(`"call_\d+","name":"refund"`)
+
+func (w oneCallIDWriter) Write(p []byte) (int, error) {
+	_, err := w.ResponseWriter.Write(refundCallID.ReplaceAll(p, []byte(`"call_1","name":"refund"`)))
+	return len(p), err
 }
 
 // recipeProbe is loaded before a worker, and notes each payment that it tries in the file "tried".
-// With KILL, it kills the worker at the first point that has no file in that folder yet.
-// With FAIL, the payment fails after the money has moved.
+// With KILL, it kills the worker after the first step that has no file in that folder yet.
+// With DIE, it kills it after the step of that name. With FAIL, the payment fails after the money has moved.
 const recipeProbe = `import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
-const { KILL, FAIL } = process.env;
+const { KILL, DIE, FAIL } = process.env;
 function point(name) {
+	if (name === DIE) process.kill(process.pid, "SIGKILL");
 	const file = KILL + "/" + name.replaceAll("/", "-");
 	if (!KILL || existsSync(file)) return;
 	mkdirSync(KILL, { recursive: true });
 	writeFileSync(file, "");
 	process.kill(process.pid, "SIGKILL");
 }
-function surround(object, method, nameOf) {
+function follow(object, method, nameOf) {
 	const original = object[method];
 	object[method] = function (...args) {
-		const name = nameOf(...args);
-		if (!name) return original.apply(this, args);
-		point("before " + name);
-		const after = (result) => (point("after " + name), result);
-		const result = original.apply(this, args);
+		const name = nameOf(...args), result = original.apply(this, args);
+		const after = (result) => (name && point(name), result);
 		return result instanceof Promise ? result.then(after) : after(result);
 	};
 }
@@ -99,15 +139,17 @@ DatabaseSync.prototype.prepare = function (sql) {
 		run(...args);
 		appendFileSync("tried", "payment\n");
 		if (FAIL) throw new Error("the bank does not answer");
+		point("payment");
 	};
-	surround(statement, "run", () => sql.match(/payments|saved|outcome/)?.[0]);
+	if (sql.includes("UPDATE jobs")) follow(statement, "run", (closed, progress) =>
+		["save", closed, ...progress.match(/prompt|answer|isPaid":\w+|outcome/g) ?? []].join(" "));
 	return statement;
 };
-surround(globalThis, "fetch", (url, { body } = {}) => String(url).endsWith("/questions") && (body.includes("/second") ? "second question" : "first question"));
-if (readFileSync("agent.mjs", "utf8").includes("SqliteSaver")) {
+follow(globalThis, "fetch", (url, { body } = {}) => String(url).endsWith("/questions") && (body.includes("/second") ? "second question" : "first question"));
+if (readFileSync("agent.mjs", "utf8").includes("./langgraph")) {
 	const { SqliteSaver } = await import("@langchain/langgraph-checkpoint-sqlite");
-	surround(SqliteSaver.prototype, "put", (_, __, { step }) => "checkpoint " + step);
-	surround(SqliteSaver.prototype, "putWrites", (_, writes) => "writes " + writes.map(([channel]) => channel));
+	follow(SqliteSaver.prototype, "put", (_, __, { step }) => "checkpoint " + step);
+	follow(SqliteSaver.prototype, "putWrites", (_, writes) => "writes " + writes.map(([channel]) => channel));
 }`
 
 // probed is the command of a worker with [recipeProbe].
@@ -171,11 +213,37 @@ func (w *recipeWorld) wantShown(session string, lines ...string) {
 	w.wantEvents(session, program, strings.Join(lines, "\n"))
 }
 
+// sql runs a statement in a database, and returns a line for each row.
+func (w *recipeWorld) sql(file, statement string) string {
+	w.T.Helper()
+	w.Save("sql.mjs", fmt.Sprintf(`import { DatabaseSync } from "node:sqlite";
+		for (const row of new DatabaseSync(%q, { timeout: 60_000 }).prepare(%q).all()) console.log(...Object.values(row));`, file, statement))
+	return strings.TrimSpace(w.RunScript("node sql.mjs"))
+}
+
 func (w *recipeWorld) wantPayments(lines string) {
 	w.T.Helper()
-	w.want(`node -e 'import("./jobs.mjs").then(({ db }) => {
-		for (const { invoice, euros } of db.prepare("SELECT * FROM payments ORDER BY invoice").all()) console.log(invoice, euros);
-	})'`, lines)
+	got := ""
+	if w.has("bank.db") {
+		got = w.sql("bank.db", "SELECT invoice, euros FROM payments ORDER BY invoice")
+	}
+	if got != lines {
+		w.T.Fatalf("the payments are:\n%s\nwant:\n%s", got, lines)
+	}
+}
+
+// passADay makes the payment service forget its keys, and the recorded attempts a day older.
+func (w *recipeWorld) passADay() {
+	w.T.Helper()
+	w.sql("bank.db", "UPDATE payments SET idempotency_key = NULL")
+	w.sql("jobs/blue/jobs.db", `UPDATE jobs SET progress = (SELECT json_set(progress, fullkey, value - 86400000) FROM json_tree(progress) WHERE key = 'triedAt')
+		WHERE progress LIKE '%triedAt%'`)
+}
+
+// wantQuestions checks the records of all kept questions, sorted.
+func (w *recipeWorld) wantQuestions(format string, lines ...string) {
+	w.T.Helper()
+	w.want(`sluice approvals --json 2>/dev/null | jq -r '"`+format+`"' | LC_ALL=C sort`, strings.Join(lines, "\n"))
 }
 
 // wantTotals checks that a session's row has all the model's tokens, and returns its cost.
