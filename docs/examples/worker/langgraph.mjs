@@ -6,6 +6,7 @@ import { Command, END, GraphRecursionError, interrupt, MessagesAnnotation, Send,
 import { SqliteSaver } from "@langchain/langgraph-checkpoint-sqlite";
 import { ToolNode } from "@langchain/langgraph/prebuilt";
 import { ChatOpenAI } from "@langchain/openai";
+import Database from "better-sqlite3";
 import { z } from "zod";
 import { Fatal } from "./jobs.mjs";
 import { model, priced, refund } from "./shop.mjs";
@@ -32,7 +33,7 @@ export async function advance(work) {
 		.addNode("model", async ({ messages }) => ({ messages: [await chat.invoke(messages)] }))
 		.addNode("tools", new ToolNode([refundTool]))
 		.addEdge(START, "model").addConditionalEdges("model", route).addEdge("tools", "model")
-		.compile({ checkpointer: SqliteSaver.fromConnString(`${job.folder}/graph.db`) });
+		.compile({ checkpointer: new SqliteSaver(new Database(`${job.folder}/graph.db`)) });
 	const thread = { configurable: { thread_id: job.id } };
 
 	for (;;) {
