@@ -21,7 +21,7 @@ const (
 type sessionState struct {
 	activity
 	facts
-	ledger *ledger // nil until an event reports usage
+	ledger *ledger // nil until an event reports usage, or names a run's model
 	model  string  // the last that the session has named, for usage that names none
 }
 

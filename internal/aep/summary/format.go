@@ -1,6 +1,8 @@
 package summary
 
 import (
+	"strconv"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -75,8 +77,12 @@ func (s *stored) describe(c *fields.Codec) {
 	}
 	if c.Tail(true) {
 		fields.Text(c, &m.model)
-		if m.ledger != nil {
+		switch {
+		case m.ledger == nil:
+		case m.origin.reports:
 			fields.List(c, &m.ledger.unpaired, describeEntry)
+		default:
+			fields.List(c, &m.ledger.models, describeRunModel)
 		}
 	}
 }
@@ -105,6 +111,18 @@ func describeEntry(c *fields.Codec, e *usage.Entry) {
 		fields.Text(c, &e.Names[i])
 	}
 	e.Amounts.Describe(c)
+}
+
+// describeRunModel stores a run's model as an entry without amounts, because 1.13 refuses a
+// record with more fields. That release keeps the list, but uses only an OpenTelemetry session's.
+func describeRunModel(c *fields.Codec, r *runModel) {
+	e := usage.Entry{Names: usage.Names{usage.Agent: strconv.FormatUint(r.key, 36), usage.Model: r.model}}
+	describeEntry(c, &e)
+	if c.Reading() {
+		key, err := strconv.ParseUint(e.Names[usage.Agent], 36, 64)
+		c.Require(err == nil)
+		*r = runModel{key, e.Names[usage.Model]}
+	}
 }
 
 func describePosition(c *fields.Codec, at *stream.Sequence) {

@@ -185,7 +185,7 @@ func (t *Table) apply(w Write, added *Added) (grown bool) {
 	// loaded saves later events a query; see MayLackPair.
 	m.hasPair = m.hasPair || events == 0 || used != aep.Usage{}
 	if added.IsNew {
-		model = m.learnModel(model, latest)
+		model = m.learnModel(ev, used, model, latest)
 		grown := m.count(ev, used)
 		if used != (aep.Usage{}) {
 			if added.Usage == nil {

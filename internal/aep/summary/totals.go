@@ -1,8 +1,6 @@
 package summary
 
 import (
-	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -181,31 +179,6 @@ func spend(all map[string]*summary, m *summary, model string, grown growth, day 
 		m.ledger.noteUnpaired(e)
 	}
 	return e
-}
-
-// learnModel notes the model that a new event names, from modelOf, and returns the one for which
-// the event's usage counts (R2301). latest says that all earlier events had a lower position. The
-// model's own position is not stored, so a late event replaces no model.
-func (st *sessionState) learnModel(named string, latest bool) string {
-	if named != "" && named != st.model && (latest || st.model == "") {
-		st.model = usage.KeptName(named)
-	}
-	return cmp.Or(named, st.model)
-}
-
-// modelOf returns the model that a session's start or an event with usage names, or "". used is
-// from usageOf. It needs no lock.
-func modelOf(ev *aep.Event, used aep.Usage) string {
-	if used == (aep.Usage{}) && ev.Type() != "session.started" {
-		return ""
-	}
-	if !bytes.Contains(ev.Text(), []byte(".model")) { // a byte search is much faster than the two JSON lookups
-		return ""
-	}
-	if model := ev.DataString("gen_ai.request.model"); model != "" {
-		return model
-	}
-	return ev.DataString("gen_ai.response.model")
 }
 
 // spendingOf builds the record that the usage totals take for an event. Besides the amounts in e,

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -108,6 +109,23 @@ func TestUsageWithoutAModelCountsForTheLastNamed(t *testing.T) {
 	f("a resend", "b", call(1, "a"), call(2, "b"), call(1, "a"))
 	f("late events", "b", call(2, "b"), call(1, "a"), start)
 	f("a late event that names the only one", "first", naming("run.started", 1, ""), start)
+
+	run := func(name string, seq uint64, model string) relaytest.Event {
+		e := naming("run.started", seq, model)
+		e.Run = name
+		return e
+	}
+	f("its run's start", "a", start, run("r", 1, "a"))
+	f("its run's start, and other usage", "a", run("r", 1, "a"), call(2, "b"))
+	f("overlapping runs", "a", run("r", 1, "a"), run("other", 2, "b"))
+	f("another run's start", "first", start, run("r", 1, ""), run("other", 2, "b"))
+	f("an earlier run with its name", "first", start, run("r", 1, "a"), run("r", 2, ""))
+	many := []relaytest.Event{start, run("r", 10, "a")}
+	for i := range uint64(maxCountedRuns) {
+		many = append(many, run(fmt.Sprint(i), 12+i, "b"))
+	}
+	f("a forgotten run", "first", many...)
+	f("a long run that reports", "a", slices.Insert(slices.Clone(many), 3, used("s", aep.TypeUsage, 11, 1, ""))...)
 }
 
 // Covers R2301.

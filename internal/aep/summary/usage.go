@@ -35,7 +35,8 @@ type spent struct {
 // that total and the sum of its other events.
 type ledger struct {
 	spent
-	runs []runUsage // the latest few, until the session ends
+	runs   []runUsage // the latest few, until the session ends
+	models []runModel // of the latest few runs that have named one
 	// unpaired is the usage that an OpenTelemetry session has added to the totals under its own
 	// project, person and agent, while no adapter session was reporting the same work.
 	unpaired []usage.Entry
@@ -182,6 +183,10 @@ func (l *ledger) bytes() int {
 		return 0
 	}
 	size := int(unsafe.Sizeof(*l)) + len(l.currency) + cap(l.runs)*int(unsafe.Sizeof(runUsage{}))
+	size += cap(l.models) * int(unsafe.Sizeof(runModel{}))
+	for _, r := range l.models {
+		size += len(r.model)
+	}
 	size += cap(l.unpaired) * int(unsafe.Sizeof(usage.Entry{}))
 	for _, e := range l.unpaired {
 		for _, name := range e.Names {
