@@ -52,6 +52,7 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
  * @property {Entry} [reply] the latest
  * @property {boolean} showsDebug
  * @property {AgentEvent} [pause] the one in force
+ * @property {boolean} [hasPaused] the agent has reported a pause as its row needs it
  * @property {number} restart the epoch of the latest `session.started`
  * @property {Map<string | undefined, number>} runEpochs the epoch of each run's latest event
  * @property {AgentEvent} [previous] the latest event
@@ -268,6 +269,7 @@ function addNote(folding, entry, previous) {
 		if (call) call.isHeld = true;
 		touch(folding, call);
 		folding.pause = event;
+		folding.hasPaused ||= event.subject === "paused";
 	} else if (phase === "resumed" || event.type === "run.cancelled" || event.type === "session.ended") {
 		endPause(folding);
 	}
@@ -403,6 +405,25 @@ export function fold(events, showsDebug = false) {
 /** Reports whether an entry starts a run that is no subagent's. If the trigger is hidden, only a subagent's has a cause. @param {Entry} entry */
 function isTurn({ event: { type, cause, data } }) {
 	return type === "run.started" && (data?.trigger ? data.trigger !== "agent" : !cause);
+}
+
+/**
+ * Returns a row's run, or an open one that the page shows to have followed it: rows come later than events (R4366).
+ * @param {string} rowRun @param {AgentEvent[]} events oldest first
+ */
+export function currentRun(rowRun, events) {
+	const ended = new Set();
+	/** @type {string | undefined} */
+	let next;
+	for (let i = events.length - 1; i >= 0; i--) {
+		const { type, run } = events[i];
+		const isStart = type === "run.started";
+		if (/^run\.(finished|failed|cancelled)$/.test(type)) ended.add(run);
+		else if (run !== rowRun) next ??= isStart && !ended.has(run) ? run : undefined;
+		else if (isStart || !(ended.has(run) || passive.test(type))) return next ?? rowRun;
+		if (next && ended.has(rowRun)) return next;
+	}
+	return rowRun;
 }
 
 /**

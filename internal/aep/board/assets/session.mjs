@@ -50,7 +50,7 @@ export function showSession(past) {
 		markRepeats(folding, kept, past.place);
 		showHeading(past, row);
 	});
-	showSteering(past.place, own, entries);
+	showSteering(past.place, own, inOrder(past), folding);
 }
 
 /** @param {History} past @param {Row | undefined} row */

@@ -4,7 +4,7 @@ import "./composing.mjs";
 import { addresseesText } from "./addressees.mjs";
 import { newCommand, problemOf, sendCommand } from "./commands.mjs";
 import { find, setText } from "./dom.mjs";
-import { runToStop } from "./entries.mjs";
+import { currentRun, runToStop } from "./entries.mjs";
 import { dropNote, isDrop, lookUpOutcomes, showInstruction, takeInstruction } from "./instructions.mjs";
 import { keptOf } from "./kept.mjs";
 import { paintNow } from "./paint.mjs";
@@ -16,7 +16,7 @@ import { withdraw } from "./withdraw.mjs";
 import { count, number } from "./words.mjs";
 
 /** @import {Command} from "./commands.mjs" */
-/** @import {Entry} from "./entries.mjs" */
+/** @import {Folding} from "./entries.mjs" */
 /** @import {AgentEvent, Place, Row} from "./wire.mjs" */
 
 const effects = new Map([["control.cancel", "Stopped."], ["control.pause", "Paused."], ["control.resume", "Resumed."]]);
@@ -26,6 +26,7 @@ const maxSessions = 64;
 const message = /** @type {HTMLTextAreaElement} */ (find("#say-text"));
 const stopGuard = guardPresses(find("#stop"));
 const pauseGuard = guardPresses(find("#pause"));
+const resumeGuard = guardPresses(find("#resume"));
 
 let shown = ""; // the session that the controls belong to
 /** @type {Map<string, Command[]>} each session's latest command, and those of its type just before it */
@@ -111,6 +112,9 @@ const declaredBy = (row) => (relay.mayControl && row?.connected && row.state !==
 /** Returns the type of the command Say, if this token may send it to a session. @param {Row | undefined} row */
 export const sayType = (row) => (isForOthers(row) ? undefined : declaredBy(row).find((type) => /^x\.[^.]+\.control\.instruct$/.test(type)));
 
+/** @param {Command} command */
+const isUnreportedPause = ({ event, state, outcome }) => event.type === "control.pause" && state === "accepted" && !outcome;
+
 /** @param {string} selector @param {boolean} isShown */
 function offer(selector, isShown) {
 	const element = find(selector);
@@ -118,8 +122,8 @@ function offer(selector, isShown) {
 	element.hidden = !isShown;
 }
 
-/** @param {Place} place @param {Row | undefined} row @param {Entry[]} entries */
-export function showSteering(place, row, entries) {
+/** @param {Place} place @param {Row | undefined} row @param {AgentEvent[]} events @param {Folding} folding */
+export function showSteering(place, row, events, { entries, hasPaused }) {
 	const key = placeKey(place);
 	if (key !== shown) {
 		// The page gets no outcomes of a session that it has left, so only failures are worth a word on her return.
@@ -135,10 +139,14 @@ export function showSteering(place, row, entries) {
 	const accepted = isForOthers(row) ? declared.filter((type) => openToAll.includes(type)) : declared;
 	setText(find("#steer-owner"), accepted.length < declared.length ? `This session belongs to ${row?.owner}. You may stop or pause it, but not resume, answer or instruct it.` : "");
 	const toggle = row?.paused ? "control.resume" : "control.pause";
+	const isCodingTool = codingTools.has(row?.agent ?? "");
+	// A row shows only a pause that its agent has reported.
+	const mayBePaused = !(isCodingTool || hasPaused) || attempts.some(isUnreportedPause);
+	const offersBoth = mayBePaused && !row?.paused && accepted.includes("control.resume");
 	const say = sayType(row);
-	const run = row?.run ?? runToStop(entries, codingTools.has(row?.agent ?? ""));
+	const run = row?.run ? currentRun(row.run, events) : runToStop(entries, isCodingTool);
 	// The adapter cannot end a coding tool's session (R2168).
-	const mayEnd = !!row && row.state !== "idle" && !codingTools.has(row.agent);
+	const mayEnd = !!row && row.state !== "idle" && !isCodingTool;
 	const isQuestion = isKept(place.session);
 	const stopsAgent = !isQuestion && accepted.includes("control.cancel") && (!!run || mayEnd);
 	const stopsRun = stopsAgent && !!run;
@@ -146,6 +154,7 @@ export function showSteering(place, row, entries) {
 	const mayStop = stopsAgent || kept.length > 0;
 	stopGuard.aim(key, run);
 	pauseGuard.aim(key, row && toggle);
+	resumeGuard.aim(key, row && String(offersBoth));
 	showInstruction(message, place);
 	const hasBox = say !== undefined || message.value !== ""; // what cannot be sent can still be copied
 	const doomed = kept.filter(({ session }) => asking?.kept.has(session));
@@ -153,9 +162,10 @@ export function showSteering(place, row, entries) {
 	if (asking) wordEnding(asking, doomed);
 	offer("#ending", asking !== undefined);
 	offer("#pause", accepted.includes(toggle));
+	offer("#resume", offersBoth);
 	offer("#stop", mayStop);
 	offer("#say", hasBox);
-	offer("#steer", accepted.includes(toggle) || mayStop || hasBox);
+	offer("#steer", accepted.includes(toggle) || offersBoth || mayStop || hasBox);
 	for (const button of find("#steer").querySelectorAll("button")) button.disabled = !relay.live || (!say && find("#say").contains(button));
 	setText(find("#pause"), row?.paused ? "Resume" : "Pause");
 	showResult(find("#steer-result"), place, attempts, row);
@@ -172,6 +182,9 @@ export function showSteering(place, row, entries) {
 	const command = (type, fields) => attempt(newCommand(type, { session: place.session, ...fields }));
 	find("#pause").onclick = (click) => {
 		if (!pauseGuard.isLate(click)) command(toggle);
+	};
+	find("#resume").onclick = (click) => {
+		if (!resumeGuard.isLate(click)) command("control.resume");
 	};
 	find("#end").onclick = (click) => {
 		if (!asking || click.detail > 1) return; // it may have come up under a double tap on Stop

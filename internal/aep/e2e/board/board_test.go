@@ -228,6 +228,8 @@ func TestBoard(t *testing.T) {
 	run("questionsNameTheirPeople", access, plain) // R4361
 	run("debugEventsAreHidden", access)            // R4363
 	run("stopSparesTheNextRun", access)            // R4366
+	run("stopIsAheadOfTheRow", access)             // R4366
+	run("aSilentPauseCanBeResumed", access)        // R4366
 	run("aRestartEndsTheOldWork", access)          // R4960
 
 	run("aKeptQuestionStandsForItsSession", access, plain, "SLUICE_HISTORY=64MiB")            // R5080, R5081, R5083

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { connect, permission } from "./agent.mjs";
 import { until } from "./setup.mjs";
-import { awaitText, awaitTitle, button, card, checkAccessible, openBoard, press, stopClock } from "./tab.mjs";
+import { awaitText, awaitTitle, button, card, checkAccessible, newProfile, openBoard, openTab, press, stopClock } from "./tab.mjs";
 
 const chunk = "x.chat.message.chunk";
 const debug = { severity: "debug" };
@@ -156,4 +156,53 @@ export async function stopSparesTheNextRun() {
 	await button(page, "End session").waitFor();
 	other.emit("run.started", undefined, { run: "r1" });
 	await button(page, "End session").waitFor({ state: "hidden" });
+}
+
+export async function stopIsAheadOfTheRow() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	await agent.flush();
+	const profile = await newProfile();
+	await profile.routeWebSocket(/socket/, (socket) => socket.connectToServer().onMessage((message) => {
+		const { type, run } = JSON.parse(String(message));
+		if (type !== "row" || run === "r1") socket.send(message);
+	}));
+	const page = await openTab("token=secret-blue&session=s1", profile);
+	/** @param {string} shown @param {string} want */
+	const stop = async (shown, want) => {
+		await awaitText(page, shown);
+		await button(page, "Stop").click(); // which waits while it is dimmed
+		assert.equal((await agent.nextCommand()).run, want);
+	};
+	session.emit("run.started", { prompt: "Beside it" }, { run: "r2" });
+	session.emit("progress.status", { message: "The first goes on" });
+	await stop("The first goes on", "r1");
+	session.emit("run.finished", undefined, { run: "r2" });
+	session.emit("run.finished");
+	session.emit("run.started", { prompt: "The next" }, { run: "r3" });
+	await stop("The next", "r3");
+}
+
+export async function aSilentPauseCanBeResumed() {
+	const agent = await connect();
+	const session = agent.start("s1");
+	const page = await openBoard("token=secret-blue&session=s1");
+	/** @param {string} label @param {string} type */
+	const send = async (label, type) => {
+		await button(page, label).click();
+		const command = await agent.nextCommand();
+		assert.equal(command.type, type);
+		session.accept(command);
+	};
+	await send("Pause", "control.pause");
+	await page.reload();
+	await send("Resume", "control.resume");
+	await checkAccessible(page);
+
+	// An agent that reports its pauses needs Resume only for one that has yet to take effect.
+	for (const subject of ["paused", "resumed"]) session.emit("progress.status", undefined, { subject });
+	await awaitText(page, "Resumed");
+	await button(page, "Resume").waitFor({ state: "hidden" });
+	await send("Pause", "control.pause");
+	await send("Resume", "control.resume");
 }

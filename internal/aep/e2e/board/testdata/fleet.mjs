@@ -70,6 +70,7 @@ export async function sessionIsSteered() {
 	}
 	await press(button(page, "Pause"));
 	session.emit("progress.status", undefined, { subject: "paused", cause: (await accept("control.pause")).id });
+	await button(page, "Pause").waitFor({ state: "hidden" });
 	await press(button(page, "Resume"));
 	session.emit("progress.status", undefined, { subject: "resumed", cause: (await accept("control.resume")).id });
 	await type(page.getByRole("textbox"), "Run the tests first.");
