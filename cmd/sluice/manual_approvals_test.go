@@ -16,9 +16,9 @@ const (
 ]`
 	approvalsServe = "chmod 600 access.toml; unset AEP_TOKEN; SLUICE_HISTORY=64MiB exec sluice serve --surfaces aep --access access.toml"
 	approvalsShop  = `import { existsSync, writeFileSync } from "node:fs";
-export const findUnpaid = (key) => key.startsWith("order-") && !existsSync(key) && { euros: 120 };
+export const findUnpaid = (key) => key.startsWith("refund-") && !existsSync(key) && { euros: 120 };
 export const markPaid = (key) => writeFileSync(key, "");
-export const pay = (order, { idempotencyKey }) => console.log("paying", order.euros, "under", idempotencyKey);`
+export const pay = (request, { idempotencyKey }) => console.log("paying", request.euros, "under", idempotencyKey);`
 	approvalsWebhook = `import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 import { refund } from "./refund.mjs";
@@ -60,16 +60,16 @@ func TestManualApprovals(t *testing.T) {
 
 	r.Start(example("Let the approver change an amount", "js"))
 	asker = r.Last
-	r.StartScript("sluice tail --since all", "Refund order-7?")
-	r.RunScript(`AEP_TOKEN=ada sluice control respond --yes --session order-7 --values '{"euros":80}'`)
+	r.StartScript("sluice tail --since all", "Pay refund-7?")
+	r.RunScript(`AEP_TOKEN=ada sluice control respond --yes --session refund-7 --values '{"euros":80}'`)
 	r.Await("paying 80", asker)
 
 	// Neither the worker nor the relay that were asked see the answer.
-	refund("order-7", "pending")
+	refund("refund-7", "pending")
 	r.Serve(approvalsServe)
-	answer("order-7", "allow")
+	answer("refund-7", "allow")
 	r.Run(example("Missed wake-ups", "sh"))
-	r.Await("paying 120 under order-7\norder-7 paid", r.Last)
+	r.Await("paying 120 under refund-7\nrefund-7 paid", r.Last)
 	if again := r.Run(example("Missed wake-ups", "sh")); strings.Contains(again, "paying") {
 		t.Errorf("a taken answer is still listed:\n%s", again)
 	}
@@ -78,20 +78,20 @@ func TestManualApprovals(t *testing.T) {
 
 	stop := r.Start(example("Wake a worker", "js"))
 	follower := r.Last
-	r.Await("order-7 nothing to pay", follower) // an old wake-up
-	refund("order-8", "pending")
-	answer("order-8", "allow")
-	r.Await("paying 120 under order-8\norder-8 paid", follower)
+	r.Await("refund-7 nothing to pay", follower) // an old wake-up
+	refund("refund-8", "pending")
+	answer("refund-8", "allow")
+	r.Await("paying 120 under refund-8\nrefund-8 paid", follower)
 	stop()
 
 	r.Start(manual.Example{Language: "js", Text: approvalsWebhook, Argument: "listening"})
 	webhook := r.Last
-	refund("order-9", "pending")
-	r.RunScript(`curl -fsS http://127.0.0.1:8000/wake -d '{"type":"attention.answered","sluicekey":"order-9"}'`)
-	r.Await("webhook order-9 pending", webhook)
-	answer("order-9", "deny")
+	refund("refund-9", "pending")
+	r.RunScript(`curl -fsS http://127.0.0.1:8000/wake -d '{"type":"attention.answered","sluicekey":"refund-9"}'`)
+	r.Await("webhook refund-9 pending", webhook)
+	answer("refund-9", "deny")
 	r.RunScript(strings.TrimSpace(example("Wake a worker", "sh").Text) + " --since all --no-follow")
-	r.Await("webhook order-9 denied", webhook)
+	r.Await("webhook refund-9 denied", webhook)
 }
 
 // approverInPage signs in, answers two questions, and tries to ask and withdraw with a token that
@@ -102,7 +102,7 @@ window.alert = (text) => fetch("/?alert=" + text);
 const until = async (find) => { while (!find()) await new Promise((done) => setTimeout(done, 20)); return find(); };
 const lineOf = (key) => [...document.querySelectorAll("p")].find((line) => line.textContent.startsWith(key));
 (async () => {
-	for (const [key, button] of [["order-1", 0], ["order-2", 1]]) {
+	for (const [key, button] of [["refund-1", 0], ["refund-2", 1]]) {
 		(await until(() => lineOf(key))).querySelectorAll("button")[button].click();
 		await until(() => lineOf(key).textContent.endsWith("accepted"));
 	}
@@ -112,7 +112,7 @@ const lineOf = (key) => [...document.querySelectorAll("p")].find((line) => line.
 	const statuses = [];
 	for (const [query, request] of [
 		["", { headers }], ["", { method: "POST", headers, body }], ["?access_token=worker", { method: "POST", body }],
-		["?session=refunds&key=order-3", { method: "DELETE", headers }],
+		["?session=refunds&key=refund-3", { method: "DELETE", headers }],
 	]) statuses.push(await fetch(url + query, request).then(({ ok }) => ok, () => false));
 	const lines = [...document.querySelectorAll("p")].map((line) => line.textContent.replace(/\W+/g, "_"));
 	await fetch("/?" + [...lines, ...statuses].join() + ";");
@@ -128,25 +128,25 @@ func TestManualClientsApprovalPage(t *testing.T) {
 	ask := manual.Example{Language: "js", Text: `import { connect } from "@sluice-relay/client";
 		await using sluice = connect();
 		const session = sluice.session("refunds");
-		for (const key of ["order-0", "order-1", "order-2", "order-3"]) {
+		for (const key of ["refund-0", "refund-1", "refund-2", "refund-3"]) {
 			console.log(key, await session.ask("<b>Pay?", { key, wait: false }).then(({ option }) => option, ({ reason }) => reason));
 		}
 		await using ada = connect({ token: "ada" });
-		for (const { question_session: own } of (await ada.approvals({ key: "order-0", state: "open" })).approvals) {
+		for (const { question_session: own } of (await ada.approvals({ key: "refund-0", state: "open" })).approvals) {
 			let question;
 			while (!question) question = (await ada.sessions({ filter: { session: own } })).sessions[0]?.questions?.[0];
 			await ada.command(own, "control.attention.respond", { answer: { option: "allow" } }, { question });
 		}
-		await session.withdraw("order-0");
+		await session.withdraw("refund-0");
 		console.log((await sluice.approvals()).approvals.length, "records");`}
 	r.Run(ask)
 	r.Save("index.html", page+approverInPage)
 	r.Start(manual.ExampleUnder(t, "reading.md", "In a browser", "sh"))
 	nodetest.OpenPage(t, r.Rewrite("http://shop.example:8000/"))
 	r.Await(";", r.Last)
-	r.Await("order_0_b_Pay_withdrawn_answered_by_ada\norder_3_b_Pay_open_allowdeny\norder_2_b_Pay_deny_accepted\norder_1_b_Pay_allow_accepted\n,true,false,false,false;", r.Last)
+	r.Await("refund_0_b_Pay_withdrawn_answered_by_ada\nrefund_3_b_Pay_open_allowdeny\nrefund_2_b_Pay_deny_accepted\nrefund_1_b_Pay_allow_accepted\n,true,false,false,false;", r.Last)
 	r.Run(ask)
-	r.Await("order-1 allow\norder-2 deny\norder-3 pending\n4 records", r.Last)
+	r.Await("refund-1 allow\nrefund-2 deny\nrefund-3 pending\n4 records", r.Last)
 }
 
 func TestTheReadmesApprovalOutlivesItsWorker(t *testing.T) {

@@ -44,7 +44,8 @@ type Question struct {
 	// Key makes the relay keep the question, so that any process can ask it again in a
 	// session of this name, and one call takes the answer. From is then always published,
 	// DigestOptional is a usage error, and Run, Step and Cause are ignored. A later call
-	// with another From hands the question over to those grants.
+	// with another From hands the question over to those grants. A key names one action,
+	// such as a refund, and not an order that may have several.
 	Key string
 	// NoWait makes Ask fail with [KindPending] while the question is open. It needs a Key.
 	NoWait bool

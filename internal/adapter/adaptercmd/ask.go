@@ -92,7 +92,8 @@ of the question beside it.
 
 With --key, the relay keeps the question, and a signal ends only the wait. The same
 command, on any host, finds the question or its answer. Only one call gets an Allow.
-A key is bound to the project and the whole text, so in another folder give the same
+A key names one action, such as a refund, and not an order that may have several.
+It is bound to the project and the whole text, so in another folder give the same
 --project-name. A call with another --for hands the question over to those people.
 The key and the names of --for are published without redaction.
 
