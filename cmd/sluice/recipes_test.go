@@ -285,7 +285,7 @@ func recipeReportsMisfitCallsUpToItsLimit(w *recipeWorld) {
 
 func openAIRecipeTellsInnerAgentsApart(w *recipeWorld) {
 	w.edit("openai.mjs", "tools: [refundTool]",
-		`tools: ["one", "two"].map((name) => new Agent({ name, model, tools: [refundTool] }).asTool({ toolName: name, toolDescription: name }))`)
+		`tools: ["one", "two"].map((name) => new Agent({ name, model, tools: [refundTool] }).asTool({ toolName: name, toolDescription: name, onStream() {} }))`) // the scripted model only streams
 	delegate := func(name string) scriptmodel.Call {
 		return scriptmodel.Call{Name: name, Input: map[string]any{"input": w.model.Script(refundOf(120))}}
 	}

@@ -75,6 +75,9 @@ func newRecipeWorld(t *testing.T, framework string) *recipeWorld {
 	access := r.Read(filepath.Join(r.Dir, recipesAccess))
 	for _, name := range []string{"ada", "bob", "carol"} {
 		access += fmt.Sprintf("\n[[grant]]\nname = %[1]q\ntoken = %[1]q\nfleet = \"blue\"\nmay = [\"observe\", \"control\"]\n", name)
+		if framework == "claude" { // its questions are not kept
+			access += `answers_for = ["refunds"]`
+		}
 	}
 	r.Save(recipesAccess, access)
 	r.Serve(recipesServe)
