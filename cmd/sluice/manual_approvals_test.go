@@ -17,6 +17,7 @@ const (
 	approvalsServe = "chmod 600 access.toml; unset AEP_TOKEN; SLUICE_HISTORY=64MiB exec sluice serve --surfaces aep --access access.toml"
 	approvalsShop  = `import { existsSync, writeFileSync } from "node:fs";
 export const findUnpaid = (key) => key.startsWith("refund-") && !existsSync(key) && { euros: 120 };
+export const listUnpaid = () => ["refund-7"].filter(findUnpaid);
 export const markPaid = (key) => writeFileSync(key, "");
 export const pay = (request, { idempotencyKey }) => console.log("paying", request.euros, "under", idempotencyKey);`
 	approvalsWebhook = `import { createServer } from "node:http";
@@ -66,12 +67,18 @@ func TestManualApprovals(t *testing.T) {
 
 	// Neither the worker nor the relay that were asked see the answer.
 	refund("refund-7", "pending")
+	if out := r.Run(example("Missed wake-ups", "js")); strings.Contains(out, "refund-7") {
+		t.Errorf("the sweep has not skipped an open question:\n%s", out)
+	}
+	r.Save("refund.mjs", strings.Replace(example("A kept question", "js").Text, `["ada"]`, `["ada", "bob"]`, 1))
+	r.Run(example("Missed wake-ups", "js"))
+	r.Await("refund-7 pending", r.Last)
 	r.Serve(approvalsServe)
 	answer("refund-7", "allow")
-	r.Run(example("Missed wake-ups", "sh"))
+	r.Run(example("Missed wake-ups", "js"))
 	r.Await("paying 120 under refund-7\nrefund-7 paid", r.Last)
-	if again := r.Run(example("Missed wake-ups", "sh")); strings.Contains(again, "paying") {
-		t.Errorf("a taken answer is still listed:\n%s", again)
+	if again := r.Run(example("Missed wake-ups", "js")); strings.Contains(again, "paying") {
+		t.Errorf("a paid refund is paid again:\n%s", again)
 	}
 	r.Run(example("Who approved what", "sh"))
 	r.Await(regexp.MustCompile(`2027-\S+ \S+`).ReplaceAllString(example("Who approved what", "text").Text, "..."), r.Last)

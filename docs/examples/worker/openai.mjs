@@ -29,7 +29,7 @@ export async function advance(work) {
 		for (const [index, call] of state?.getInterruptions().entries() ?? []) {
 			if (call.rawItem.type !== "function_call" || call.name !== "refund") throw new Fatal(`nobody approves the tool ${call.name}`);
 			const { callId: id, arguments: args } = call.rawItem;
-			const name = `${job.state.turn}/${index}/${id}`; // another turn or an inner agent may use the same ID
+			const name = `${job.state.turn}/${index}/${id}`; // two inner agents may use the same ID
 			settled.push({ id, args, result: await refund(work, name, JSON.parse(args)) });
 			state?.approve(call);
 		}
