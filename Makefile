@@ -369,7 +369,7 @@ include .ci/steps.mk
 .PHONY: test-recipes
 test-recipes: TIMEOUT = 20m
 test-recipes: ## run the recipes of docs/frameworks.md with the real frameworks (needs Node, npm, jq, and Python or micromamba)
-	SLUICE_SLOW=1 SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' .ci/node .ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestRecipes$$' ./cmd/sluice
+	SLUICE_SLOW=1 SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' .ci/node .ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestRecipes' ./cmd/sluice
 
 .PHONY: test-mutations
 test-mutations: TIMEOUT = 30m
