@@ -70,6 +70,7 @@ func newRecipeWorld(t *testing.T, framework string) *recipeWorld {
 	}
 	r.Save("probe.mjs", recipeProbe)
 
+	r.Save("etc/sluice/sluice.env", "SLUICE_ACME_DIRECTORY=https://authority.sluice.test\n")
 	r.RunScript("sluice init --root . --domain relay.sluice.test")
 	r.Env = append(r.Env, "AEP_TOKEN="+w.invite("blue"), "GREEN="+w.invite("green"))
 	access := r.Read(filepath.Join(r.Dir, recipesAccess))
