@@ -120,6 +120,7 @@ func TestUsageWithoutAModelCountsForTheLastNamed(t *testing.T) {
 	f("overlapping runs", "a", run("r", 1, "a"), run("other", 2, "b"))
 	f("another run's start", "first", start, run("r", 1, ""), run("other", 2, "b"))
 	f("an earlier run with its name", "first", start, run("r", 1, "a"), run("r", 2, ""))
+	f("a session that has ended", "first", start, run("r", 1, "a"), naming("session.ended", 2, ""))
 	many := []relaytest.Event{start, run("r", 10, "a")}
 	for i := range uint64(maxCountedRuns) {
 		many = append(many, run(fmt.Sprint(i), 12+i, "b"))

@@ -36,7 +36,7 @@ type spent struct {
 type ledger struct {
 	spent
 	runs   []runUsage // the latest few, until the session ends
-	models []runModel // of the latest few runs that have named one
+	models []runModel // of the latest few runs that have named one, until the session ends
 	// unpaired is the usage that an OpenTelemetry session has added to the totals under its own
 	// project, person and agent, while no adapter session was reporting the same work.
 	unpaired []usage.Entry
@@ -84,7 +84,7 @@ func (st *sessionState) count(ev *aep.Event, u aep.Usage) (grown growth) {
 		grown = st.ledger.add(ev, u)
 	}
 	if st.ledger != nil && st.hasEnded() {
-		st.ledger.runs = nil
+		st.ledger.runs, st.ledger.models = nil, nil
 	}
 	return grown
 }
