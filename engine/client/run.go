@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	maxFailureRunes = 2000 // of the message in run.failed
-	maxPendingKeys  = 100  // that a run remembers for a Stop
+	maxFailureRunes = 2000   // of the message in run.failed
+	maxPendingKeys  = 10_000 // that a run remembers for a Stop: as many as a fleet may have open (R5024)
+	maxWithdrawals  = 16     // of those, at a time
 )
 
 // Run is one turn of an agent, from a prompt to its result. Its methods are those of its
@@ -107,7 +108,7 @@ func (r *Run) finish(err error, isAbandoned bool) error {
 	typ, data := "run.finished", object{}
 	switch {
 	case err == nil:
-	case isPending(err):
+	case hasKind(err, KindPending):
 		data["summary"] = "Waits for an answer."
 	case isAbandoned:
 		typ = "run.cancelled"
@@ -157,12 +158,27 @@ func (r *Run) stopLocked(by string, command *Command, why string) {
 	if by != "control" {
 		return
 	}
+	keys := make(chan string, len(r.pendingKeys))
 	for _, key := range r.pendingKeys {
-		r.withdrawals.Go(func() {
-			if _, err := r.session.Withdraw(context.WithoutCancel(r.life), key); err != nil {
-				r.session.client.problems.report(err)
-			}
-		})
+		keys <- key
+	}
+	close(keys)
+	for range min(len(r.pendingKeys), maxWithdrawals) {
+		r.withdrawals.Go(func() { r.withdrawEach(keys) })
+	}
+}
+
+// withdrawEach gives up at a failure that the other keys would meet too, such as an outage.
+func (r *Run) withdrawEach(keys <-chan string) {
+	for key := range keys {
+		_, err := r.session.Withdraw(context.WithoutCancel(r.life), key)
+		if err == nil {
+			continue
+		}
+		r.session.client.problems.report(err)
+		if !hasKind(err, KindRefused) {
+			return
+		}
 	}
 }
 
@@ -212,7 +228,7 @@ func (r *Run) Reply(o ReplyOptions) (*ReplyWriter, error) {
 
 // Ask is [Session.Ask] for a question of the run. It fails with [KindCancelled] once the run is
 // stopped or over. A Stop of the run also withdraws the questions with a key that Ask is waiting
-// for, and the latest 100 that have returned [KindPending]. If Ask finds its question withdrawn,
+// for, and the latest 10,000 that have returned [KindPending]. If Ask finds its question withdrawn,
 // that cancels the run.
 func (r *Run) Ask(ctx context.Context, asked Question) (Answer, error) {
 	if r.life.Err() != nil {
@@ -243,7 +259,7 @@ func (r *Run) askKept(ctx context.Context, asked Question) (Answer, error) {
 
 	c.mu.Lock()
 	r.keptAsks--
-	isOpen := isPending(err)
+	isOpen := hasKind(err, KindPending)
 	if err == nil || isOpen {
 		r.pendingKeys = slices.DeleteFunc(r.pendingKeys, func(key string) bool { return key == asked.Key })
 	}
@@ -280,9 +296,9 @@ func (s *Session) withdrawForGood(ctx context.Context, asked Question) error {
 
 func (r *Run) isAskingKeptLocked() bool { return r.keptAsks+len(r.pendingKeys) > 0 }
 
-func isPending(err error) bool {
+func hasKind(err error, kind string) bool {
 	e, ok := errors.AsType[*Error](err)
-	return ok && e.Kind == KindPending
+	return ok && e.Kind == kind
 }
 
 func hasReason(err error, reason string) bool {

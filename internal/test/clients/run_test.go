@@ -256,6 +256,19 @@ func TestAStopWithdrawsItsRunsPendingQuestions(t *testing.T) {
 		other.askKept("a", noWait, job).fails("cancelled/withdrawn")
 		other.askKept("b", noWait, job).fails("cancelled/withdrawn")
 		other.askKept("c", noWait, job).fails("pending")
+
+		alice = team.join("alice", nil)
+		var batch []string
+		for i := range 101 {
+			batch = append(batch, fmt.Sprint("k", i))
+		}
+		stopped, asked = begin("batch", batch...)
+		wantAccepted(t, team.stopSession("batch", asked.Run, ""))
+		stopped.fails("cancelled")
+		alice.do("close", nil)
+		for _, key := range batch {
+			other.askKept(key, noWait, object{"session": "batch"}).fails("cancelled/withdrawn")
+		}
 	})
 }
 

@@ -6,7 +6,7 @@ They need only requests, and claim no session.
 import asyncio
 import math
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
@@ -75,6 +75,7 @@ class KeptQuestions:
         self._relay = relay
         self._calls: set[asyncio.Future[Any]] = set()
         self._withdrawals: set[asyncio.Future[None]] = set()  # after a Stop
+        self._withdrawn = 0  # by those
         self._is_closed = False
 
     async def ask(
@@ -113,10 +114,10 @@ class KeptQuestions:
 
         call = _Call(self._relay, "POST", "/questions", request)
         work = call.outcome() if wait else call.state()
-        reply = await self._run(work, run, partial(self._stop, call, session, key))
+        reply = await self._run(work, run, partial(self._stop, call, session, [key]))
         state = string(reply, "state")
         if run and state == "open":
-            run.note_pending(key, partial(self._stop, None, session, key))
+            run.note_pending(key, partial(self._stop, None, session))
         if state != "answered":
             unknown = ("refused", f"the question is {state}", state)
             raise SluiceError(*_ERRORS.get(state, unknown))
@@ -146,10 +147,17 @@ class KeptQuestions:
         if ours := [call for call in self._calls if is_current(call.get_loop())]:
             await asyncio.wait(ours)
 
-    async def finish_withdrawals(self, patience: float) -> None:
-        """Waits until the questions of stopped runs are withdrawn."""
-        if ours := [w for w in self._withdrawals if is_current(w.get_loop())]:
-            await asyncio.wait(ours, timeout=patience)
+    async def finish_withdrawals(self, patience: float, limit: float) -> None:
+        """Waits until the questions of stopped runs are withdrawn.
+
+        It gives up after patience seconds without progress, or after limit in all.
+        """
+        ours = {w for w in self._withdrawals if is_current(w.get_loop())}
+        end, before = time.monotonic() + limit, -1
+        while ours and before < self._withdrawn and time.monotonic() < end:
+            before = self._withdrawn
+            timeout = min(patience, end - time.monotonic())
+            _, ours = await asyncio.wait(ours, timeout=timeout)
 
     def _check(self, key: str) -> None:
         require(not self._is_closed, "the client is closed")
@@ -200,22 +208,27 @@ class KeptQuestions:
             await call.state()
             await self._delete(session, key)
 
-    def _stop(self, call: "_Call | None", session: str, key: str) -> None:
-        """Withdraws a question in a task of its own, as the caller's may end.
+    def _stop(self, call: "_Call | None", session: str, keys: Iterable[str]) -> None:
+        """Withdraws questions in a task of its own, as the caller's may end.
 
+        It gives up at a failure that the other keys would meet too, such as an outage.
         call is the one that is still under way, if any.
         """
 
         async def withdraw() -> None:
-            failure = f"the question {key} of a stopped run may still be open"
-            try:
-                await self._withdraw_for_good(call, session, key)
-            except SluiceError as error:
-                message = f"{failure}: {error}"
-                self._relay.report(SluiceError(error.kind, message, error.reason))
-            except asyncio.CancelledError:
-                self._relay.report(SluiceError("unreachable", failure))
-                raise
+            for key in keys:
+                failure = f"the question {key} of a stopped run may still be open"
+                try:
+                    await self._withdraw_for_good(call, session, key)
+                    self._withdrawn += 1
+                except SluiceError as error:
+                    message = f"{failure}: {error}"
+                    self._relay.report(SluiceError(error.kind, message, error.reason))
+                    if error.kind != "refused":
+                        return
+                except asyncio.CancelledError:
+                    self._relay.report(SluiceError("unreachable", failure))
+                    raise
 
         task = self._relay.start(withdraw())
         self._withdrawals.add(task)

@@ -1,13 +1,14 @@
 """A run between its start and its one end (R5100)."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from ._base_session import BaseSession
 from ._errors import SluiceError, describe
 from ._events import Event, new_id
 
 _MAX_MESSAGE_LENGTH = 2000
-_MAX_PENDING = 100
+_MAX_PENDING = 10_000  # as many as a fleet may have open (R5024)
+_MAX_WITHDRAWALS = 16  # of those, at a time
 
 Ending = tuple[str, Event, dict[str, str]]  # an event's type, data and attributes
 
@@ -26,8 +27,9 @@ class OpenRun:
         self.is_abandoned = False  # cancelled by its own client, and not by a Stop
         # Each ends a wait for a kept question, and with True the question too.
         self.waits: set[Callable[[bool], None]] = set()
-        # By key, each withdraws one of the latest questions that have returned pending.
-        self.pending: dict[str, Callable[[], None]] = {}
+        # The keys of its latest questions that have returned pending, oldest first.
+        self.pending: dict[str, None] = {}
+        self._withdraw: Callable[[Iterator[str]], None] = lambda _: None
         self._interrupt = interrupt
         self._cancellation: Ending | None = None
 
@@ -46,12 +48,15 @@ class OpenRun:
         self._interrupt()
         self.end_waits(withdraws=not self.is_abandoned)
         if not self.is_abandoned:
-            for withdraw in self.pending.values():
-                withdraw()
+            keys = iter(list(self.pending))
+            for _ in range(min(len(self.pending), _MAX_WITHDRAWALS)):
+                self._withdraw(keys)
 
-    def note_pending(self, key: str, withdraw: Callable[[], None]) -> None:
+    def note_pending(self, key: str, withdraw: Callable[[Iterator[str]], None]) -> None:
+        """withdraw begins a task that withdraws one key after another."""
+        self._withdraw = withdraw
         self.pending.pop(key, None)
-        self.pending[key] = withdraw
+        self.pending[key] = None
         if len(self.pending) > _MAX_PENDING:
             del self.pending[next(iter(self.pending))]
 

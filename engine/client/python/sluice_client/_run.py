@@ -164,7 +164,7 @@ class Run:
         """Is Session.ask for a question of this run.
 
         A Stop of the run withdraws the question, also one with a key, and the latest
-        100 that have raised "pending". A Stop of the question for which it waits
+        10,000 that have raised "pending". A Stop of the question for which it waits
         cancels the run. After a Stop, it raises "cancelled".
         """
         run = self._open
