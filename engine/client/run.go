@@ -259,14 +259,7 @@ func (r *Run) askKept(ctx context.Context, asked Question) (Answer, error) {
 
 	c.mu.Lock()
 	r.keptAsks--
-	isOpen := hasKind(err, KindPending)
-	if err == nil || isOpen {
-		r.pendingKeys = slices.DeleteFunc(r.pendingKeys, func(key string) bool { return key == asked.Key })
-	}
-	if isOpen {
-		r.pendingKeys = append(r.pendingKeys, asked.Key)
-		r.pendingKeys = r.pendingKeys[max(0, len(r.pendingKeys)-maxPendingKeys):]
-	}
+	r.notePendingLocked(asked.Key, err)
 	isWithdrawn := hasReason(err, "withdrawn")
 	if isWithdrawn {
 		r.stopLocked("control", nil, "its question was withdrawn")
@@ -280,6 +273,18 @@ func (r *Run) askKept(ctx context.Context, asked Question) (Answer, error) {
 		c.problems.report(err)
 	}
 	return Answer{}, cancelled(r.life)
+}
+
+// notePendingLocked updates pendingKeys with what Ask has returned for a key.
+func (r *Run) notePendingLocked(key string, err error) {
+	isOpen := hasKind(err, KindPending)
+	if err == nil || isOpen {
+		r.pendingKeys = slices.DeleteFunc(r.pendingKeys, func(other string) bool { return other == key })
+	}
+	if isOpen {
+		r.pendingKeys = append(r.pendingKeys, key)
+		r.pendingKeys = r.pendingKeys[max(0, len(r.pendingKeys)-maxPendingKeys):]
+	}
 }
 
 // withdrawForGood withdraws a kept question, also if the relay does not have it yet.
