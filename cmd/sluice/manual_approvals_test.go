@@ -15,9 +15,13 @@ const (
   { name = "ada", token = "ada", may = ["observe", "control"] },
 ]`
 	approvalsServe = "chmod 600 access.toml; unset AEP_TOKEN; SLUICE_HISTORY=64MiB exec sluice serve --surfaces aep --access access.toml"
-	approvalsShop  = `import { existsSync, writeFileSync } from "node:fs";
+	approvalsShop  = `import { existsSync, readFileSync, writeFileSync } from "node:fs";
 export const findUnpaid = (key) => key.startsWith("refund-") && !existsSync(key) && { euros: 120 };
 export const listUnpaid = () => ["refund-7"].filter(findUnpaid);
+export function markTried(key) {
+	if (!existsSync(key + ".tried")) writeFileSync(key + ".tried", String(Date.now()));
+	return Number(readFileSync(key + ".tried", "utf8"));
+}
 export const markPaid = (key) => writeFileSync(key, "");
 export const pay = (request, { idempotencyKey }) => console.log("paying", request.euros, "under", idempotencyKey);`
 	approvalsWebhook = `import { createServer } from "node:http";
@@ -82,6 +86,13 @@ func TestManualApprovals(t *testing.T) {
 	}
 	r.Run(example("Who approved what", "sh"))
 	r.Await(regexp.MustCompile(`2027-\S+ \S+`).ReplaceAllString(example("Who approved what", "text").Text, "..."), r.Last)
+
+	// A worker has died before markPaid: just now, and long ago.
+	r.RunScript("rm refund-7")
+	refund("refund-7", "paying 120 under refund-7\npaid")
+	r.RunScript("rm refund-7; echo 0 >refund-7.tried")
+	refund("refund-7", "check by hand")
+	r.Save("refund-7", "")
 
 	stop := r.Start(example("Wake a worker", "js"))
 	follower := r.Last
