@@ -33,6 +33,8 @@ func TestRecipesInPython(t *testing.T) {
 	f("woken by answers", (*pythonWorld).isWokenByAnswers)
 	f("next key", (*pythonWorld).asksAgainForALeaversUnsavedAllow)
 	f("inner agents", (*pythonWorld).keepsInnerAgentsApart)
+	f("inner failure", (*pythonWorld).retriesAnInnerAgent)
+	f("dead questions", (*pythonWorld).asksAgainOrEndsAtDeadQuestions)
 	f("endings", (*pythonWorld).endsWhatNoRetryMends)
 	f("another fleet", (*pythonWorld).staysInItsFleet)
 }
@@ -231,9 +233,33 @@ func (w *pythonWorld) asksAgainForALeaversUnsavedAllow() {
 	}
 }
 
-func (w *pythonWorld) keepsInnerAgentsApart() {
+func (w *pythonWorld) asksAgainOrEndsAtDeadQuestions() {
+	prompt := w.refunds(20)
+	w.want("python3 worker.py restored "+prompt, "restored: pending")
+	w.asking()
+	w.Serve("sluice history backup backup.db; sluice history restore backup.db; " + recipesServe)
+	w.want("python3 worker.py restored", "restored: pending")
+	w.answer("bob", `--values '{"euros":20}'`)
+	w.want("python3 worker.py restored", "restored: "+scriptmodel.Finished(prompt))
+	w.edit("once.py", "wait=False", "timeout=0.001")
+	w.want("python3 worker.py late "+prompt, "late: expired")
+	w.wantQuestions(`\(.session) \(.key) \(.state)`, "late call_1 expired", "restored call_1 void", "restored call_1#2 taken")
+	w.wantPayments("A1 20")
+}
+
+// hireAClerk moves the tool to an agent that is used as a tool.
+func (w *pythonWorld) hireAClerk() {
 	w.edit("openai_agent.py", `Agent(name="refunds", tools=[tool])`,
-		`Agent(name="desk", tools=[Agent(name="clerk", tools=[tool]).as_tool("clerk", "Refunds.", failure_error_function=None)])`)
+		`Agent(name="desk", tools=[Agent(name="clerk", tools=[tool]).as_tool("clerk", "Refunds.")])`)
+}
+
+func (w *pythonWorld) retriesAnInnerAgent() {
+	w.hireAClerk()
+	w.retriesAClerkThatFailsAfterPaying("python3 worker.py")
+}
+
+func (w *pythonWorld) keepsInnerAgentsApart() {
+	w.hireAClerk()
 	refund := scriptmodel.Use("refund", map[string]any{"invoice": "A1", "euros": 120})
 	clerk := func(steps ...scriptmodel.Step) scriptmodel.Call {
 		return scriptmodel.Call{Name: "clerk", Input: map[string]any{"input": w.model.Script(steps...)}}
@@ -249,6 +275,9 @@ func (w *pythonWorld) keepsInnerAgentsApart() {
 	w.answer("ada", `--values '{"euros":80}'`)
 	w.want("python3 worker.py job", "job: "+scriptmodel.Finished(prompt))
 	w.wantPayments("A1 80\nA1 80")
+	const question = "Refund up to 120.00 euros on invoice A1?"
+	const again = question + " This job has already paid 80.00 euros on it."
+	w.wantQuestions(`\(.prompt)`, question, again, again)
 	if !w.model.Saw("Denied by ada.") {
 		w.T.Error("the second clerk was not told of the Deny")
 	}

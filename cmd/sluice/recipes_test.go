@@ -24,6 +24,7 @@ func TestRecipes(t *testing.T) {
 	}
 	f("", "failed payment", recipeRetriesAFailedPaymentForADay)
 	f("", "dead questions", recipeAsksAgainOrEndsAtDeadQuestions)
+	f("", "second refund", recipeShowsWhatTheJobHasPaid)
 	f("", "ended", recipeEndsWithoutAnOpenQuestion)
 	f("", "fleets", recipeKeepsAJobInItsFleet)
 	f("", "sweep", recipeSweepsOnlyWhatCanGoOn)
@@ -36,6 +37,7 @@ func TestRecipes(t *testing.T) {
 		f(framework, "stopped", recipeStopsWhileTheModelThinks)
 	}
 	f("openai", "inner agents", openAIRecipeTellsInnerAgentsApart)
+	f("openai", "inner failure", openAIRecipeRetriesAnInnerAgent)
 	f("claude", "answered", claudeRecipeObeysAnswers)
 	f("claude", "question", claudeRecipeAsksForText)
 	f("claude", "subagent", claudeRecipeCountsASubagentOnce)
@@ -218,6 +220,20 @@ func recipeAsksAgainOrEndsAtDeadQuestions(w *recipeWorld) {
 	w.want("node worker.mjs late 20", "late: expired")
 }
 
+func recipeShowsWhatTheJobHasPaid(w *recipeWorld) {
+	w.Save("agent.mjs", `import { refund } from "./shop.mjs";
+		export async function advance(work) {
+			for (const [index, invoice] of ["A1", "A2", "A1"].entries()) await refund(work, "call" + index, { invoice, euros: 120 });
+		}`)
+	for range 2 {
+		w.want("node worker.mjs job refunds", "job: pending")
+		w.answer("ada", `--values '{"euros":80}'`)
+	}
+	w.want("node worker.mjs job", "job: pending")
+	w.wantQuestions(`\(.key) \(.prompt)`, "call0 Refund up to 120 euros on invoice A1?", "call1 Refund up to 120 euros on invoice A2?",
+		"call2 Refund up to 120 euros on invoice A1? This job has already paid 80 euros on it.")
+}
+
 func recipeEndsWithoutAnOpenQuestion(w *recipeWorld) {
 	w.want("node worker.mjs job 120", "job: pending")
 	w.Save("agent.mjs", `export function advance() { throw new Error("broken"); }`)
@@ -302,6 +318,35 @@ func openAIRecipeTellsInnerAgentsApart(w *recipeWorld) {
 		w.T.Error("the model was not told both results")
 	}
 	w.wantPricedTotals("job")
+}
+
+func openAIRecipeRetriesAnInnerAgent(w *recipeWorld) {
+	w.edit("openai.mjs", "tools: [refundTool]",
+		`tools: [new Agent({ name: "clerk", model, tools: [refundTool] }).asTool({ toolName: "clerk", toolDescription: "Refunds.", onStream() {} })]`)
+	w.retriesAClerkThatFailsAfterPaying("node worker.mjs")
+}
+
+// Only the inner agent's model fails, so the outer one could hear of it and go on.
+func (w *recipeWorld) retriesAClerkThatFailsAfterPaying(worker string) {
+	var isUp atomic.Bool
+	inner := w.model.Script(refundOf(120), scriptmodel.Step{From: func(string) scriptmodel.Step {
+		if isUp.Load() {
+			return scriptmodel.Step{Text: "It is paid."}
+		}
+		return scriptmodel.Fail()
+	}})
+	prompt := w.model.Script(scriptmodel.Use("clerk", map[string]any{"input": inner}))
+	w.want(worker+" job "+prompt, "job: pending")
+	w.answer("ada", `--values '{"euros":80}'`)
+	if out := w.RunScript(worker + " job || echo status $?"); !strings.Contains(out, scriptmodel.Failure) || !strings.Contains(out, "status 1") {
+		w.T.Fatalf("the worker has not failed with its inner agent:\n%s", out)
+	}
+	isUp.Store(true)
+	w.want(worker+" job", "job: "+scriptmodel.Finished(prompt))
+	w.wantPayments("A1 80")
+	if w.model.Saw("An error occurred while running the tool") {
+		w.T.Error("the outer model has heard of the failure")
+	}
 }
 
 // stopWhileThinking starts a command with a prompt that the model holds until release is

@@ -1,10 +1,11 @@
 // The agent, on the OpenAI Agents SDK.
 
-import { Agent, MaxTurnsExceededError, run as runAgent, RunState, tool } from "@openai/agents";
+import { Agent, MaxTurnsExceededError, OpenAIProvider, Runner, RunState, tool } from "@openai/agents";
 import { z } from "zod";
 import { Fatal } from "./jobs.mjs";
 import { model, priced, refund } from "./shop.mjs";
 
+/** @import { ModelProvider } from "@openai/agents" */
 /** @import { Work } from "./once.mjs" */
 
 /** @param {Work} work */
@@ -43,7 +44,9 @@ export async function advance(work) {
 /** Runs the agent until it ends or needs an approval, and publishes its text and usage. @param {Work} work @param {Agent} agent @param {RunState<any, Agent>} [state] */
 async function stream({ job, run }, agent, state) {
 	let { inputTokens = 0, outputTokens = 0 } = state?.usage ?? {};
-	const result = await runAgent(agent, state ?? job.prompt, { stream: true, signal: run.signal });
+	const failed = new AbortController();
+	const signal = AbortSignal.any([run.signal, failed.signal]);
+	const result = await new Runner({ modelProvider: sharedModels(failed) }).run(agent, state ?? job.prompt, { stream: true, signal });
 	function reportUsage() {
 		const total = result.state.usage; // unlike the stream, it includes the agents that are used as tools
 		if (total.inputTokens > inputTokens || total.outputTokens > outputTokens) run.usage(priced(total.inputTokens - inputTokens, total.outputTokens - outputTokens));
@@ -61,10 +64,40 @@ async function stream({ job, run }, agent, state) {
 		}
 		await result.completed;
 	} catch (error) {
+		signal.throwIfAborted();
 		throw error instanceof MaxTurnsExceededError ? new Fatal(error.message) : error;
 	} finally {
 		reportUsage();
 	}
-	run.signal.throwIfAborted();
+	signal.throwIfAborted();
 	return result;
+}
+
+/**
+ * The models of all agents. The failure of one aborts them all, so that the job is retried.
+ * Otherwise an outer agent would hear that an inner one has failed, but not that it has paid.
+ * @param {AbortController} failed @returns {ModelProvider}
+ */
+function sharedModels(failed) {
+	const provider = new OpenAIProvider();
+	/** @param {unknown} error @returns {never} */
+	function fail(error) {
+		failed.abort(error);
+		throw error;
+	}
+	return {
+		async getModel(name) {
+			const real = await provider.getModel(name);
+			return {
+				getResponse: (request) => real.getResponse(request).catch(fail),
+				async *getStreamedResponse(request) {
+					try {
+						yield* real.getStreamedResponse(request);
+					} catch (error) {
+						fail(error);
+					}
+				},
+			};
+		},
+	};
 }

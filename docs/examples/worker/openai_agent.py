@@ -33,15 +33,25 @@ class SharedModel(OpenAIResponsesModel):
 
     It publishes their text and usage, and makes the ID of each call unique in the job,
     because the SDK's approvals and our keys go by that ID.
+
+    After one failure it fails for all, so that the job is retried. Otherwise an outer
+    agent would hear that an inner one has failed, but not that it has paid.
     """
 
     def __init__(self, run: Run, call_ids: list[str]) -> None:
         super().__init__(MODEL, AsyncOpenAI())
         self.run = run
         self.call_ids = call_ids
+        self.failure: Exception | None = None
 
     async def get_response(self, *args: Any, **options: Any) -> ModelResponse:
-        response = await super().get_response(*args, **options)
+        if self.failure:
+            raise self.failure
+        try:
+            response = await super().get_response(*args, **options)
+        except Exception as error:
+            self.failure = error
+            raise
         read, written = response.usage.input_tokens, response.usage.output_tokens
         self.run.usage(
             model=MODEL,
@@ -61,7 +71,8 @@ class SharedModel(OpenAIResponsesModel):
         return response
 
     def stream_response(self, *args: Any, **options: Any) -> NoReturn:
-        raise Fatal("a streamed response would bypass get_response")
+        self.failure = Fatal("a streamed response would bypass get_response")
+        raise self.failure
 
 
 async def advance(work: Work) -> str:
@@ -89,6 +100,8 @@ async def advance(work: Work) -> str:
             result = await Runner.run(agent, state or job.prompt, run_config=config)
         except MaxTurnsExceeded as error:
             raise Fatal(str(error)) from error
+        if model.failure:  # of one inner agent, while another needs an approval
+            raise model.failure
         if not result.interruptions:
             return str(result.final_output)
         text = result.to_state().to_string()

@@ -27,9 +27,12 @@ export async function refund(work, name, { invoice, euros }) {
 	if (payments[name]) return pay(work, name, payments[name].args); // no change of the rules below may abandon it
 	euros = toCents(euros);
 	if (!(euros >= 1)) return "Not paid: the least refund is 1 euro.";
+	// A model can propose a refund twice, so the approver sees what is paid.
+	const paid = toCents(Object.values(payments).reduce((sum, { args }) => sum + (args.invoice === invoice ? args.euros : 0), 0));
+	const note = paid ? ` This job has already paid ${paid} euros on it.` : "";
 
 	const first = await ask(work, name, {
-		prompt: `Refund up to ${euros} euros on invoice ${invoice}?`, args: { invoice, euros },
+		prompt: `Refund up to ${euros} euros on invoice ${invoice}?${note}`, args: { invoice, euros },
 		options: { fields: [{ id: "euros", type: "number", default: euros, min: 1, max: euros }] },
 	}, approvers);
 	if (!first.allowed) return `Denied by ${first.by}. ${first.text}`;
@@ -37,7 +40,7 @@ export async function refund(work, name, { invoice, euros }) {
 	if (args.euros <= 500 && !questions[`${name}/second`]) return pay(work, name, args);
 
 	const second = await ask(work, `${name}/second`, {
-		prompt: `${first.by} has allowed ${args.euros} euros on invoice ${args.invoice}. Do you agree?`, args,
+		prompt: `${first.by} has allowed ${args.euros} euros on invoice ${args.invoice}.${note} Do you agree?`, args,
 		options: { labels: { allow: "Countersign" } }, after: first.by,
 	}, approvers);
 	return second.allowed ? pay(work, name, second.args) : `Denied by ${second.by}. ${second.text}`;

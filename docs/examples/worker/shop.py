@@ -28,10 +28,14 @@ async def refund(work: Work, name: str, invoice: str, euros: float) -> str:
     euros = round(euros, 2)
     if euros < 1:
         return "Not paid: the least refund is 1 euro."
+    # A model can propose a refund twice, so the approver sees what is paid.
+    earlier = (payment["args"] for payment in progress["payments"].values())
+    paid = sum(args["euros"] for args in earlier if args["invoice"] == invoice)
+    note = f" This job has already paid {paid:.2f} euros on it." if paid else ""
 
     field = {"id": "euros", "type": "number", "default": euros, "min": 1, "max": euros}
     wording = Wording(
-        prompt=f"Refund up to {euros:.2f} euros on invoice {invoice}?",
+        prompt=f"Refund up to {euros:.2f} euros on invoice {invoice}?{note}",
         options={"fields": [field]},
         args=Refund(invoice=invoice, euros=euros),
         after=None,
@@ -45,7 +49,7 @@ async def refund(work: Work, name: str, invoice: str, euros: float) -> str:
 
     allowed = f"{args['euros']:.2f} euros on invoice {args['invoice']}"
     wording = Wording(
-        prompt=f"{first.by} has allowed {allowed}. Do you agree?",
+        prompt=f"{first.by} has allowed {allowed}.{note} Do you agree?",
         options={"labels": {"allow": "Countersign"}},
         args=args,
         after=first.by,
