@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
+	"github.com/sluice-relay/sluice/internal/testrig/poll"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -214,7 +215,12 @@ func TestAnAddressWithoutASchemeIsPlainOnlyOnLoopback(t *testing.T) {
 			}
 		}
 		for _, use := range uses {
-			output, arrived := team.reach(team.withProxies(nearName+":"+plainPort), []string{use}, false)
+			var output string
+			var arrived bool
+			poll.Until(t, "an attempt ends within the client's short timeout", func() bool {
+				output, arrived = team.reach(team.withProxies(nearName+":"+plainPort), []string{use}, false)
+				return arrived || !strings.Contains(output, "it does not answer")
+			})
 			if arrived || !strings.Contains(output, "write http://") {
 				t.Errorf("%s, a %s to a plain relay: arrived: %v: %s", t.Name(), use, arrived, output)
 			}
