@@ -93,12 +93,14 @@ export async function aHiddenTabMissesNothing() {
 	await agent.flush();
 	const page = await openBoard();
 	await setHidden(page, true);
-	const lookups = responsesTo(page, "sessions/events");
+	let hasLookedUp = false;
+	/** Chromium reports some requests as failed although the page has read their bodies. @param {import("playwright-core").Request} request */
+	const note = (request) => { hasLookedUp ||= request.url().includes("sessions/events"); };
+	page.on("requestfinished", note).on("requestfailed", note);
 	other.emit("run.failed", { reason: "error" });
 	asker.emit("x.sluice.message.replied", { text: "Mind the gap." });
 	const question = asker.ask(permission("make"));
-	await until(async () => lookups.length > 0);
-	await lookups[0].finished();
+	await until(async () => hasLookedUp);
 	await page.route("**/sessions/events?*", () => {}); // no later lookup ends
 	await setHidden(page, false);
 	await awaitText(card(page, question), "Mind the gap.");
