@@ -65,8 +65,8 @@ func (k *Keeper) Ask(ctx context.Context, g *auth.Grant, f *hub.Fleet, client ne
 		if r.State != "" {
 			return k.decide(c, g, r, now)
 		}
-		if c.rounded != "" {
-			return false, refuse(ErrInvalid, "data has the number %.40s, which a reader would round; send it as a string", c.rounded)
+		if rounded := digest.RoundedNumber(c.asked.Data); rounded != "" {
+			return false, refuse(ErrInvalid, "data has the number %.40s, which a reader would round; send it as a string", rounded)
 		}
 		if !isAdmitted {
 			if err := k.admit(ctx, g, f, client, c.asked, probe); err != nil {
@@ -192,7 +192,7 @@ func (c *call) asksAs(r *Record) bool {
 	if r.Digest != c.asked.Digest && r.Digest != c.unbound {
 		return false
 	}
-	return r.Deleted || bytes.Equal(c.asked.Data, r.Data) || (c.rounded == "" && digest.RoundedNumber(r.Data) == "")
+	return r.Deleted || bytes.Equal(c.asked.Data, r.Data) || (digest.RoundedNumber(c.asked.Data) == "" && digest.RoundedNumber(r.Data) == "")
 }
 
 // resultOf returns what the call may know of a record that has been read or written (KEEPER-3).

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/digest"
 	"github.com/sluice-relay/sluice/codec/form"
 )
 
@@ -76,7 +75,6 @@ var (
 type call struct {
 	asked      *Record // as it would be stored if its key were new
 	unbound    string  // its digest without the binding, as a first call without one has left it
-	rounded    string  // a number in its data that the digest rounds, or ""
 	taker      string
 	repeatable bool
 	wait       time.Duration
@@ -111,7 +109,7 @@ func parseCall(fleet string, body []byte, now time.Time) (*call, error) {
 		return nil, err
 	}
 	c := &call{
-		asked: r, unbound: r.Digest, rounded: digest.RoundedNumber(r.Data),
+		asked: r, unbound: r.Digest,
 		taker: hashOf(q.Taker), repeatable: q.Repeatable, wait: time.Duration(q.WaitMS) * time.Millisecond,
 	}
 	if q.Binding != "" { // within the digest, so that 1.13 neither drops nor ignores it

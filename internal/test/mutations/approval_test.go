@@ -79,7 +79,7 @@ var approvalTrials = []trial{
 			{"owner of the asking session", "«f.OwnerOf(r.Session)»", `""`},
 			{"owner of a new session", "«g.OwnerOfNew()»", `""`},
 			{"wording of a call", "«r.Digest != c.asked.Digest»", "false"},
-			{"rounded number of a call", `«c.rounded == ""» &&`, "true"},
+			{"rounded number of a call", `(«digest.RoundedNumber(c.asked.Data) == ""» &&`, "true"},
 			{"rounded number of a record", `digest.RoundedNumber(«r.Data»)`, "nil"},
 			{"approver of a call", "«!slices.Contains(c.asked.From, r.Answer.By)»", "false"},
 			{"approver of a take", "(«r.State == Taken» ||", "false"},
