@@ -2,81 +2,52 @@ package auth
 
 import (
 	"bytes"
-	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-
-	"github.com/pelletier/go-toml/v2"
-	"github.com/pelletier/go-toml/v2/unstable"
 )
 
 // document is a TOML file that is being read. It keeps the first error. Errors
 // quote neither values nor unknown keys, since either can be a misplaced token.
 type document struct {
-	lines map[string]int // by path, such as /grant/0/name
-	err   error
-	line  int // of err
+	text []byte
+	err  error
+	line int // of err
 }
 
 // table is one table of a document.
 type table struct {
 	doc    *document
-	path   string
+	node   *node
 	values map[string]any
 }
 
 // parseTOML returns the root table, which is empty after a syntax error.
 func parseTOML(text []byte) table {
-	root := table{doc: &document{}}
-	if err := toml.Unmarshal(text, &root.values); err != nil {
-		root.values, root.doc.err = nil, errSyntax
-		if at, ok := errors.AsType[*toml.DecodeError](err); ok {
-			line, column := at.Position()
-			root.doc.line = line
-			root.doc.err = syntaxError(text, line, column)
-		}
-		return root
+	doc := &document{text: text}
+	root, wrong := decodeTOML(text)
+	if wrong != nil {
+		line, column := doc.position(wrong.offset)
+		doc.line, doc.err = line, syntaxError(text, line, column)
+		root = &node{}
 	}
-	root.doc.lines = keyLines(text)
-	return root
+	return table{doc, root, root.values}
 }
 
-// keyLines returns the first line of each table and key of a valid document.
-func keyLines(text []byte) map[string]int {
-	lines, elements := map[string]int{}, map[string]int{}
-	header := ""
-	line := 1
-	offset := uint32(0)
-	var p unstable.Parser
-	for p.Reset(text); p.NextExpression(); {
-		e, path := p.Expression(), ""
-		if e.Kind == unstable.KeyValue {
-			path = header
-		}
-		for keys := e.Key(); keys.Next(); {
-			key := keys.Node()
-			line += bytes.Count(text[offset:key.Raw.Offset], []byte("\n"))
-			offset = key.Raw.Offset
-			path += "/" + string(key.Data)
-			lines[path] = cmp.Or(lines[path], line)
-			if e.Kind == unstable.ArrayTable && keys.IsLast() {
-				elements[path]++
-			}
-			if n := elements[path]; n > 0 {
-				path += "/" + strconv.Itoa(n-1)
-				lines[path] = cmp.Or(lines[path], line)
-			}
-		}
-		if e.Kind != unstable.KeyValue {
-			header = path
-		}
+// position returns the line and the column of an offset, which count from 1.
+func (d *document) position(offset int) (line, column int) {
+	before := d.text[:offset]
+	return 1 + bytes.Count(before, []byte("\n")), offset - bytes.LastIndexByte(before, '\n')
+}
+
+// nodeOf returns the node of a key or, failing that, an empty one at its table's place.
+func (t table) nodeOf(key string) *node {
+	if n := t.node.keys[key]; n != nil {
+		return n
 	}
-	return lines
+	return &node{kind: t.node.kind, offset: t.node.offset}
 }
 
 // failAt records an error at the line of a key or, failing that, of its table.
@@ -85,8 +56,8 @@ func (t table) failAt(key string, err error) {
 		return
 	}
 	t.doc.err = err
-	for path := t.path + "/" + key; path != "" && t.doc.line == 0; path = path[:strings.LastIndexByte(path, '/')] {
-		t.doc.line = t.doc.lines[path]
+	if n := t.nodeOf(key); n.kind != rootTable {
+		t.doc.line, _ = t.doc.position(n.offset)
 	}
 }
 
@@ -161,12 +132,17 @@ func (t table) time(key string) time.Time {
 }
 
 func (t table) table(key string) table {
-	return table{t.doc, t.path + "/" + key, value[map[string]any](t, key, "a table")}
+	return table{t.doc, t.nodeOf(key), value[map[string]any](t, key, "a table")}
 }
 
 func (t table) tables(key string) (all []table) {
+	array := t.nodeOf(key)
 	for i, values := range list[map[string]any](t, key, "written [["+key+"]]") {
-		all = append(all, table{t.doc, t.path + "/" + key + "/" + strconv.Itoa(i), values})
+		n := array
+		if i < len(array.elements) { // an inline array has none
+			n = array.elements[i]
+		}
+		all = append(all, table{t.doc, n, values})
 	}
 	return all
 }
