@@ -187,16 +187,24 @@ func (b *Benchmark) writeOverview(page *strings.Builder) {
 	for _, r := range b.Overview {
 		row := []string{r.Title}
 		for _, s := range b.Servers {
-			cell := unmeasured
-			if figure := b.Series(Key{r.Load, s.Name}, r.Measure); len(figure) > 0 {
-				cell = r.Measure.Unit.Text(figure.Median())
-			}
-			row = append(row, cell)
+			row = append(row, r.cell(b, s.Name))
 		}
 		g.rows = append(g.rows, row)
 	}
 	paragraph(page, "## Overview")
 	g.write(page)
+}
+
+// cell has no figure for a server that was overloaded in any round, since the other rounds would flatter it.
+func (r Row) cell(b *Benchmark, server string) string {
+	k := Key{r.Load, server}
+	if slices.ContainsFunc(b.Samples, func(s Sample) bool { return s.Key == k && s.Overloaded }) {
+		return "does not keep up"
+	}
+	if figure := b.Series(k, r.Measure); len(figure) > 0 {
+		return r.Measure.Unit.Text(figure.Median())
+	}
+	return cmp.Or(r.Words[server], unmeasured)
 }
 
 // grid is a Markdown table. Its first row has the heads, and its first columns the labels.

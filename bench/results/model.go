@@ -52,6 +52,9 @@ type Row struct {
 	Title   string  `json:"title"`
 	Load    string  `json:"load"`
 	Measure Measure `json:"measure"`
+
+	// Words has the cells of the servers that cannot do the load's work, by their names.
+	Words map[string]string `json:"words,omitempty"`
 }
 
 // Server is how a server is shown.
@@ -74,6 +77,8 @@ type Sample struct {
 	Values []Value `json:"values,omitempty"`
 	Stolen float64 `json:"stolen,omitempty"` // the hypervisor's share of the time
 	Note   string  `json:"note,omitempty"`   // such as why there are no values
+
+	Overloaded bool `json:"overloaded,omitempty"` // the server did not keep up in this round
 }
 
 // MaxStolen is the share of a sample's time that the hypervisor may take without disturbing it.

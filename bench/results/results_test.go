@@ -47,6 +47,18 @@ func wantLines(t *testing.T, page string, lines ...string) {
 	}
 }
 
+func TestTheOverviewHasWordsWhereAFigureWouldMislead(t *testing.T) {
+	r := example()
+	b := r.Benchmarks[0]
+	b.Samples = append(b.Samples, Sample{Key: Key{"small", "b"}, Round: 2, Overloaded: true})
+	b.Overview = []Row{
+		{Title: "Small", Load: "small", Measure: P99},
+		{Title: "Large", Load: "large", Measure: P99},
+		{Title: "Synced", Load: "large", Measure: P99, Words: map[string]string{"b": "cannot sync"}},
+	}
+	wantLines(t, r.Markdown(), "| Small | 6 ms | does not keep up |\n| Large | 5 ms | unmeasured |\n| Synced | 5 ms | cannot sync |\n")
+}
+
 // The medians are 6 ms and 3 ms, yet a is quicker in two rounds of three (RESULTS-2).
 func TestRatiosAreComputedWithinEachRound(t *testing.T) {
 	page := example().Markdown()

@@ -86,7 +86,8 @@ func (t *Trial) settle(ctx context.Context, err error) {
 		err = fmt.Errorf("%w; the server has ended: %s", err, s.Tail())
 	}
 	t.play, t.warmingUp = nil, false
-	t.Note(t.load.Name, err.Error())
+	t.Logf("%s: %v", t.load.Name, err)
+	t.add(t.load.Name, results.Sample{Note: err.Error(), Overloaded: errors.Is(err, ErrOverloaded)})
 	switch {
 	case errors.Is(err, server.ErrUnavailable):
 		t.run.givenUp[t.key()] = true

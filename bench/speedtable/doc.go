@@ -8,5 +8,5 @@
 // Invariants:
 //
 //   - SPEEDTABLE-1: in every row, the relay has the settings that its own "sluice init" writes.
-//     A load adds only its grants.
+//     A load adds only its grants, and turns the history off in the form in which nobody stores.
 package speedtable

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/fleetload"
 	"github.com/sluice-relay/sluice/bench/runner"
+	"github.com/sluice-relay/sluice/bench/usersload"
 	"github.com/sluice-relay/sluice/internal/surface/service"
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
@@ -47,7 +48,7 @@ func TestTheReportEndsWithEveryRow(t *testing.T) {
 	}
 	for i, l := range b.Loads {
 		b.Loads[i].Open = func(ctx context.Context, trial *runner.Trial) (runner.Play, error) {
-			hasSettingsOfInit(t, trial)
+			hasSettingsOfInit(t, trial, l.Name)
 			return l.Open(ctx, trial)
 		}
 	}
@@ -61,7 +62,11 @@ func TestTheReportEndsWithEveryRow(t *testing.T) {
 		t.Fatalf("the report ends with %d rows:\n%s", len(rows), run.Markdown())
 	}
 	for _, row := range rows {
-		ours, peersAreMissing := strings.CutSuffix(row, "| unmeasured | unmeasured |\n")
+		peers := "| unmeasured | unmeasured |\n"
+		if strings.Contains(row, "synced") {
+			peers = "| unmeasured | cannot sync |\n"
+		}
+		ours, peersAreMissing := strings.CutSuffix(row, peers)
 		if !peersAreMissing || strings.Contains(ours, "unmeasured") {
 			t.Errorf("only the relay must have a figure: %s", row)
 		}
@@ -69,19 +74,39 @@ func TestTheReportEndsWithEveryRow(t *testing.T) {
 }
 
 // SPEEDTABLE-1.
-func hasSettingsOfInit(t *testing.T, trial *runner.Trial) {
+func hasSettingsOfInit(t *testing.T, trial *runner.Trial, load string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(trial.Server.Dir, service.Dir, "team.env"))
 	if err != nil {
 		t.Error(err)
 	}
-	for _, name := range []string{"SLUICE_DELAY", "SLUICE_HISTORY", "SLUICE_SURFACES"} {
+	kept := []string{"SLUICE_DELAY", "SLUICE_SURFACES"}
+	var changes []string
+	if strings.HasSuffix(load, usersload.Unstored) {
+		changes = []string{"SLUICE_HISTORY=0"}
+	} else {
+		kept = append(kept, "SLUICE_HISTORY")
+	}
+	for _, name := range kept {
 		if line := name + "=" + trial.Server.Setting(name) + "\n"; !strings.Contains(string(text), line) {
-			t.Errorf("init did not write %q", line)
+			t.Errorf("%s: init did not write %q", load, line)
 		}
 	}
-	if added := slices.Concat(trial.Spec.Env, trial.Spec.Pinned); len(added) > 0 {
-		t.Errorf("the load adds %q", added)
+	if added := slices.Concat(trial.Spec.Env, trial.Spec.Pinned); !slices.Equal(added, changes) {
+		t.Errorf("%s adds %q, want %q", load, added, changes)
+	}
+}
+
+func TestOnlySelectsOneFormOrAll(t *testing.T) {
+	table := Quick
+	table.Only = []string{quiet, "deltas-synced"}
+	b, err := table.Benchmark()
+	var got []string
+	for _, l := range b.Loads {
+		got = append(got, l.Name)
+	}
+	if want := []string{"quiet-unstored", "quiet-synced", "deltas-synced", "quiet-unsynced"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("%q, %v, want %q", got, err, want)
 	}
 }
 
@@ -107,14 +132,5 @@ func TestTheTableMeasuresForAsLongAsTheManualSays(t *testing.T) {
 	}
 	if got := Standard.audience.Events; got < 100 {
 		t.Errorf("the p99 rests on %d events, want at least 100", got)
-	}
-}
-
-func TestARunWithOtherSettingsIsNotTheREADMEsTable(t *testing.T) {
-	other := Quick
-	other.OtherSettings = []string{"SLUICE_HISTORY=0"}
-	usual, got := Quick.layout(), other.layout()
-	if got.Title == usual.Title || strings.Contains(got.Method, "syncs each event") || !strings.Contains(got.Method, "SLUICE_HISTORY=0") {
-		t.Errorf("%s\n\n%s", got.Title, got.Method)
 	}
 }

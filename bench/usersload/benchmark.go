@@ -90,7 +90,6 @@ func (u Users) Benchmark() (runner.Benchmark, error) {
 func (u Users) rows() []row {
 	undelayed := initRelay(u.Relay).Named(noDelayName)
 	undelayed.Title, undelayed.Pinned = "Sluice, SLUICE_DELAY=0", []string{"SLUICE_DELAY=0"}
-	lone := traffic{name: "quiet", sessions: 1, subscribers: 10, rate: 100, textBytes: 350}
 	quiet := u.steadyRow("quiet", lone, append(u.servers(initRelay), undelayed))
 	quiet.aim("median against no delay", results.P50, 1.2, noDelayName)
 
@@ -100,6 +99,8 @@ func (u Users) rows() []row {
 	// On two cores, a server takes 2 to 3 s to carry 1 MB to 1,000 subscribers.
 	return []row{quiet, busy, u.largeRow("large-50kb", 50_000, time.Second), u.largeRow("large-1mb", 1_000_000, 4*time.Second)}
 }
+
+var lone = traffic{name: "quiet", sessions: 1, subscribers: 10, rate: 100, textBytes: 350}
 
 func deltas(sessions int) traffic {
 	return traffic{name: "delta", sessions: sessions, subscribers: 2, rate: 100 * float64(sessions), textBytes: 30}

@@ -1,6 +1,7 @@
 package usersload
 
 import (
+	"crypto/rand"
 	"fmt"
 	"net/url"
 	"os"
@@ -12,7 +13,8 @@ import (
 
 // dialect is a server's protocol.
 type dialect struct {
-	publisher  load.Member
+	setUp      func(session string) load.Member // if not nil, it is ready before the others connect
+	publisher  func(session string) load.Member
 	subscriber func(session string) load.Member
 	publish    func(dst []byte, session string, event []byte, number int) []byte
 }
@@ -20,6 +22,9 @@ type dialect struct {
 func dialectOf(s *server.Server) (dialect, error) {
 	switch s.Spec.Name {
 	case natsName:
+		if s.Setting(envSync) != "" {
+			return jetStream(), nil
+		}
 		return nats(), nil
 	case centrifugoName:
 		return centrifugo(), nil
@@ -34,7 +39,9 @@ func sluice(token string) dialect {
 	const follow = "GET /stream?cursor=now&heartbeat_ms=5000&filter=%s HTTP/1.1\r\nHost: 127.0.0.1\r\n" +
 		"Accept: text/event-stream\r\nAep-Version: 0.1\r\nAuthorization: Bearer %s\r\n\r\n"
 	return dialect{
-		publisher: load.Member{Request: load.Upgrade("/socket", token), After: load.Messages(hello), Ready: `"hello"`},
+		publisher: func(string) load.Member {
+			return load.Member{Request: load.Upgrade("/socket", token), After: load.Messages(hello), Ready: `"hello"`}
+		},
 		subscriber: func(session string) load.Member {
 			filter := url.QueryEscape(`{"session":"` + session + `"}`)
 			return load.Member{Kind: load.SSE, Request: fmt.Appendf(nil, follow, filter, token), Ready: "\nid: "}
@@ -43,15 +50,46 @@ func sluice(token string) dialect {
 	}
 }
 
+func natsMember(commands, ready string) load.Member {
+	return load.Member{Kind: load.Raw, Request: []byte("CONNECT {\"verbose\":false}\r\n" + commands), Ready: ready}
+}
+
+func natsSubscriber(subject string) load.Member {
+	return natsMember("SUB "+subject+" 1\r\nPING\r\n", "PONG")
+}
+
 func nats() dialect {
-	member := func(commands string) load.Member {
-		return load.Member{Kind: load.Raw, Request: []byte("CONNECT {\"verbose\":false}\r\n" + commands + "PING\r\n"), Ready: "PONG"}
-	}
 	return dialect{
-		publisher:  member(""),
-		subscriber: func(session string) load.Member { return member("SUB " + session + " 1\r\n") },
+		publisher:  func(string) load.Member { return natsMember("PING\r\n", "PONG") },
+		subscriber: natsSubscriber,
 		publish: func(dst []byte, session string, event []byte, _ int) []byte {
 			return fmt.Appendf(dst, "PUB %s %d\r\n%s\r\n", session, len(event), event)
+		},
+	}
+}
+
+// jetStream has a stream for each session, because NATS syncs a stream's events one at a time, but
+// several streams at once. A publisher does not wait for its acknowledgements. A subscriber has the
+// settings of an ordered consumer, without the flow control and heartbeats that would add work.
+func jetStream() dialect {
+	const stream = `{"name":%q,"subjects":[%[1]q],"storage":"file"}`
+	const consumer = `{"stream_name":%q,"config":{"deliver_subject":%q,"ack_policy":"none","mem_storage":true,"num_replicas":1}}`
+	// Only a success has the time of creation.
+	create := func(kind, session, inbox, config string) load.Member {
+		const request = "SUB %s 1\r\nPUB $JS.API.%s.CREATE.%s %[1]s %[4]d\r\n%s\r\n"
+		return natsMember(fmt.Sprintf(request, inbox, kind, session, len(config), config), `"created"`)
+	}
+	return dialect{
+		setUp: func(session string) load.Member {
+			return create("STREAM", session, rand.Text(), fmt.Sprintf(stream, session))
+		},
+		publisher: func(session string) load.Member { return natsSubscriber("acks." + session) },
+		subscriber: func(session string) load.Member {
+			inbox := rand.Text()
+			return create("CONSUMER", session, inbox, fmt.Sprintf(consumer, session, inbox))
+		},
+		publish: func(dst []byte, session string, event []byte, _ int) []byte {
+			return fmt.Appendf(dst, "PUB %s acks.%[1]s %d\r\n%s\r\n", session, len(event), event)
 		},
 	}
 }
@@ -62,7 +100,7 @@ func centrifugo() dialect {
 		return load.Member{Request: load.Upgrade("/connection/websocket", ""), After: load.Messages(commands...), Ready: ready, Packed: true}
 	}
 	return dialect{
-		publisher: member(`"connect"`, connect),
+		publisher: func(string) load.Member { return member(`"connect"`, connect) },
 		subscriber: func(session string) load.Member {
 			return member(`"subscribe"`, connect, `{"id":2,"subscribe":{"channel":"`+session+`"}}`)
 		},

@@ -2,7 +2,7 @@
 // it, and the public clients, beside NATS and Centrifugo and their clients.
 //
 // A row is a load, the servers that get it and its goals. To add one, list it in [Users.rows]
-// or [Users.clientRows].
+// or [Users.clientRows]. [Users.LightLoads] are for the README's table.
 //
 // Thread rule: large events have a thread of their own, which shares nothing with the runner's.
 //

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 
 	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -20,6 +21,8 @@ const (
 	natsName       = "nats"
 	centrifugoName = "centrifugo"
 
+	// envSync is the sync_interval of a NATS with JetStream.
+	envSync = "BENCH_SYNC"
 	// tokenFile, in a relay's directory, has a token that may observe and publish.
 	tokenFile = "bench.token"
 	// upToken is that token for the settings of up.
@@ -32,8 +35,18 @@ func (u Users) servers(relay func(path string) server.Spec) []server.Spec {
 	if u.Base != "" {
 		specs = append(specs, relay(u.Base).Named(baseName))
 	}
-	nats := server.Spec{Name: natsName, Title: "NATS", Color: server.NATSColor, Program: server.NATS("nats-users.conf"), TLS: true}
-	return append(specs, nats, centrifugoServer())
+	return append(specs, natsServer(), centrifugoServer())
+}
+
+func natsServer() server.Spec {
+	return server.Spec{Name: natsName, Title: "NATS", Color: server.NATSColor, Program: server.NATS("nats-users.conf"), TLS: true}
+}
+
+func jetStreamServer(syncInterval string) server.Spec {
+	spec := natsServer()
+	spec.Program = server.NATS("nats-stream.conf")
+	spec.Env = []string{envSync + "=" + strconv.Quote(syncInterval)} // NATS parses the value
+	return spec
 }
 
 func centrifugoServer() server.Spec {

@@ -43,6 +43,7 @@ type flow struct {
 	traffic
 	crowd   *load.Crowd
 	dialect dialect
+	isOurs  bool     // the server is the relay
 	names   []string // of the sessions
 	text    string
 	event   []byte // scratch space
@@ -53,21 +54,35 @@ type flow struct {
 func (tr traffic) connect(ctx context.Context, t *runner.Trial, warmUp time.Duration) (_ *flow, err error) {
 	const line = `ok  example.com/shop/checkout 0.123s\n`
 	text := strings.Repeat(line, tr.textBytes/len(line)+1)[:tr.textBytes]
-	f := &flow{traffic: tr, text: strings.TrimSuffix(text, `\`)}
+	f := &flow{traffic: tr, text: strings.TrimSuffix(text, `\`), isOurs: t.Spec.Program.IsOurs()}
 	f.dialect, err = dialectOf(t.Server)
 	if err != nil {
 		return nil, err
 	}
-	var members []load.Member
+	var setUps, members []load.Member
 	for i := range int32(tr.sessions) {
-		f.names = append(f.names, fmt.Sprint(tr.name, i))
-		publisher, subscriber := f.dialect.publisher, f.dialect.subscriber(f.names[i])
+		session := fmt.Sprint(tr.name, i)
+		f.names = append(f.names, session)
+		if f.dialect.setUp != nil {
+			setUps = append(setUps, f.dialect.setUp(session))
+		}
+		publisher := f.dialect.publisher(session)
 		publisher.From, publisher.Publishes = i, true
-		subscriber.From, subscriber.To = i, i+1
-		subscriber.Categories = 1
-		members = append(append(members, publisher), slices.Repeat([]load.Member{subscriber}, tr.subscribers)...)
+		members = append(members, publisher)
+		for range tr.subscribers {
+			subscriber := f.dialect.subscriber(session)
+			subscriber.From, subscriber.To = i, i+1
+			subscriber.Categories = 1
+			members = append(members, subscriber)
+		}
 	}
-	f.crowd, err = load.NewCrowd(ctx, load.Options{Addr: t.Server.Addr, TLS: t.Server.TLS()}, tr.sessions, members)
+	options := load.Options{Addr: t.Server.Addr, TLS: t.Server.TLS()}
+	setUp, err := load.NewCrowd(ctx, options, tr.sessions, setUps)
+	if err != nil {
+		return nil, err
+	}
+	setUp.Close()
+	f.crowd, err = load.NewCrowd(ctx, options, tr.sessions, members)
 	if err != nil {
 		return nil, err
 	}
@@ -92,11 +107,25 @@ func (f *flow) play(ctx context.Context, start time.Time, length time.Duration) 
 	if err != nil {
 		return nil, 0, err
 	}
-	if wrong := t.Repeated + t.Disordered + t.Foreign + t.Corrupt; t.Deliveries != t.Expected || wrong+t.ConnsLost > 0 {
-		return nil, 0, fmt.Errorf("%s events: %d of %d deliveries, %d wrong, %d connections lost", f.name, t.Deliveries, t.Expected, wrong, t.ConnsLost)
+	if err := judgeTally(t, f.isOurs); err != nil {
+		return nil, 0, fmt.Errorf("%s events: %w", f.name, err)
 	}
 	slices.Sort(s.Last)
 	return t.Latency[0], s.Last[count/2], nil
+}
+
+// judgeTally checks USERS-1. The client cannot tell a late event from a lost one, so a peer that is
+// only incomplete counts as overloaded, whereas the relay has failed.
+func judgeTally(t *load.Tally, isOurs bool) error {
+	wrong := t.Repeated + t.Disordered + t.Foreign + t.Corrupt
+	isSound := wrong+t.ConnsLost == 0
+	switch {
+	case isSound && t.Deliveries == t.Expected:
+		return nil
+	case isSound && t.Deliveries > 0 && !isOurs:
+		return fmt.Errorf("%w: %d of %d deliveries, %v after the last send", runner.ErrOverloaded, t.Deliveries, t.Expected, drain)
+	}
+	return fmt.Errorf("%d of %d deliveries, %d wrong, %d connections lost", t.Deliveries, t.Expected, wrong, t.ConnsLost)
 }
 
 func (f *flow) encode(dst []byte, number int) []byte {

@@ -17,11 +17,15 @@ beside NATS and Centrifugo. It runs one round of these loads, in about a quarter
    streams        the highest rate of streams that holds for 30 s with a p99 under 250 ms
    quiet, deltas  the median latency of a quiet relay, and of 100 streaming sessions
 
+The last two have three forms, such as quiet-synced: in unstored nobody stores, in synced
+each event is synced before it is delivered, and in unsynced JetStream stores without a sync.
+
 The servers are sluice, nats and centrifugo. "make peers" installs the peers; missing ones
 are skipped. The report is written to table.md in the --out directory.
 
    sluicebench table --rounds 3
-   sluicebench table --only streams,sluice`
+   sluicebench table --only streams,sluice
+   sluicebench table --only quiet,deltas-synced`
 
 func tableEntry() entry {
 	return entry{
@@ -33,7 +37,6 @@ func tableEntry() entry {
 		benchmark: func(cmd *cli.Command, o *runner.Options) (b runner.Benchmark, err error) {
 			t := sizes(o, speedtable.Standard, speedtable.Quick)
 			t.Relay = o.Relay
-			t.OtherSettings = o.Env
 			t.Only = cmd.StringSlice(flagOnly)
 			applyFlag(cmd, flagConsumers, cmd.Int, &t.Fleet.Consumers)
 			t.Fleet.Client, err = fleetClientArgs()

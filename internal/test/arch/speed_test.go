@@ -59,6 +59,12 @@ func TestAFigureMayOnlyLoseDecimals(t *testing.T) {
 	f("0.37 ms", "378 us", false)
 	f("90,000", "87,200", false)
 	f("0", "unmeasured", false)
+	f("unmeasured", "unmeasured", false)
+	f("cannot sync", "cannot sync", true)
+	f("does not keep up", "does not keep up", true)
+	f("does not keep up", "cannot sync", false)
+	f("does not keep up", "378 us", false)
+	f("0.38 ms", "does not keep up", false)
 }
 
 // tableUnder returns the cells of a section's table, by row. The first row is the header.
@@ -87,9 +93,13 @@ func tableUnder(t *testing.T, page, heading string) (rows [][]string) {
 }
 
 // rounds reports whether quoted is the figure, except for decimals that it leaves out.
+// Words in place of a figure must be the same, and must not say that the run left it out.
 func rounds(quoted, figure string) bool {
 	short, step := parseFigure(quoted)
 	exact, _ := parseFigure(figure)
+	if math.IsNaN(exact) {
+		return quoted == figure && figure != "unmeasured"
+	}
 	return math.Abs(short-exact) <= step*0.501
 }
 
