@@ -103,3 +103,6 @@ func (m *Member) CopiedRecords() (n int) {
 
 // Stretches returns how many stretches the set keeps for its self-paced members.
 func (s *Set) Stretches() int { return len(s.catchUp.stretches) }
+
+// IndexedKeys returns how many keys the set's index has.
+func (s *Set) IndexedKeys() int { return len(s.matcher.index.byKey) }

@@ -53,6 +53,7 @@ func (m *Member) detach(undo []Record) {
 		m.leaveGroup(undo)
 	}
 	m.state = stateEnded
+	m.dropParked()
 	m.set.catchUp.members.remove(m)
 	m.set.slow.unwatch(m)
 	m.set.snapshots.forgetMirror(m)

@@ -15,7 +15,7 @@ import (
 //
 //   - Every entry before cursor has been matched. A live member has received those that it
 //     selects, or they are in an unsent batch of its group; see servedUpTo.
-//   - index holds exactly the subscriptions of the groups, and the router knows its keys.
+//   - index holds exactly the subscriptions of the groups and the parked ones, and the router knows its keys.
 //   - While active is true, reached equals cursor.
 type matcher struct {
 	// Immutable after construction.
@@ -272,6 +272,7 @@ func (mt *matcher) addMember(m *Member) (created bool) {
 	m.group = g
 	m.place = int32(len(g.members))
 	m.start = mt.cursor
+	m.dropParked()
 	m.former = nil
 	m.forgetPlace()
 	g.members = append(g.members, m)
@@ -288,8 +289,13 @@ func (mt *matcher) newGroup(m *Member) *Group {
 		g.track = g.track || sub.Track
 		g.trailer = g.trailer || (sub.Cursor != nil && sub.Cursor.Trailer != 0)
 		g.delays = g.delays || sub.DelayMillis > 0
-		g.indexed = append(g.indexed, mt.index.Add(groupSub{g, uint16(i)}, sub.Selector.Candidates()))
-		mt.announce(g.indexed[i].keys, true)
+		it := m.former.unpark(sub)
+		if it == nil {
+			it = mt.index.Add(groupSub{}, sub.Selector.Candidates())
+			mt.announce(it.keys, true)
+		}
+		it.value = groupSub{g, uint16(i)}
+		g.indexed = append(g.indexed, it)
 	}
 	mt.groupCount++
 	mt.linkFirst(g)
@@ -311,9 +317,16 @@ func (mt *matcher) removeMember(m *Member) {
 func (mt *matcher) removeGroup(g *Group) {
 	mt.groupCount--
 	mt.unlink(g)
-	for _, it := range g.indexed {
-		mt.index.Remove(it)
-		mt.announce(it.keys, false)
+	mt.unindex(g.indexed...)
+}
+
+// unindex removes items from the index. It skips nil.
+func (mt *matcher) unindex(items ...*IndexItem[groupSub]) {
+	for _, it := range items {
+		if it != nil {
+			mt.index.Remove(it)
+			mt.announce(it.keys, false)
+		}
 	}
 }
 

@@ -63,7 +63,9 @@ func (m *Member) beginChange(h stream.Pos) {
 		m.cursor = h
 	case stateLive:
 		from := m.set.matcher.undeliveredFrom(m, h)
+		items := m.park()
 		m.leaveGroup(nil)
+		m.former.parked = items
 		m.cursor = from
 	}
 	m.state, m.selfPaced = stateCatchUp, false
@@ -116,8 +118,9 @@ func (m *Member) dropTasks(s *Sub) bool {
 	return broken
 }
 
-// forget drops the positions of a subscription that has ended.
+// forget drops the positions and the parked item of a subscription that has ended.
 func (m *Member) forget(s *Sub) {
+	m.set.matcher.unindex(m.former.unpark(s))
 	for k := range m.base {
 		if k.sub == s {
 			delete(m.base, k)
