@@ -3,8 +3,10 @@ package keeper
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -24,6 +26,10 @@ const (
 	clockSlack = 10 * time.Minute
 	// maxSorted bounds the records of one session that a page sorts. A larger session is found by a scan.
 	maxSorted = 10_000
+	// maxHeldBytes bounds the data that a page holds while it sorts. It reads the other records again.
+	maxHeldBytes = 4 << 20
+	// parallelReads is how many reads of single records share a round trip to the store.
+	parallelReads = 16
 )
 
 // ListQuery selects a page of records.
@@ -83,17 +89,36 @@ func (k *Keeper) visitCandidates(ctx context.Context, q ListQuery, visit func(hi
 		return k.records.List(ctx, stored, func(s history.Stored) bool { return visit(s, s.Revision) })
 	}
 	slices.SortFunc(known, func(a, b history.Stored) int { return cmp.Compare(a.Revision, b.Revision) })
-	for _, name := range known {
-		// Its revision may by now be later than the next one's.
-		s, err := k.records.Get(ctx, name.Fleet, name.ID)
-		if err != nil || !visit(s, name.Revision) {
+	for next := range slices.Chunk(known, parallelReads) {
+		// A record's revision may by now be later than the next one's.
+		found, err := k.readMissing(ctx, next)
+		if err != nil {
 			return err
+		}
+		for i, s := range found {
+			if !visit(s, next[i].Revision) {
+				return nil
+			}
 		}
 	}
 	return nil
 }
 
-// named returns the Fleet, ID and Revision of the candidates, if it can find them without a scan.
+// readMissing returns a copy of known, with the latest versions of the records that lack their Data.
+func (k *Keeper) readMissing(ctx context.Context, known []history.Stored) ([]history.Stored, error) {
+	found := slices.Clone(known)
+	errs := make([]error, len(known))
+	var running sync.WaitGroup
+	for i, s := range known {
+		if s.Data == nil {
+			running.Go(func() { found[i], errs[i] = k.records.Get(ctx, s.Fleet, s.ID) })
+		}
+	}
+	running.Wait()
+	return found, cmp.Or(errs...)
+}
+
+// named returns the candidates, if it can find them without a scan. Some have only their Fleet, ID and Revision.
 func (k *Keeper) named(ctx context.Context, q ListQuery) (known []history.Stored, isComplete bool, err error) {
 	switch {
 	case isLive(q.State):
@@ -104,21 +129,28 @@ func (k *Keeper) named(ctx context.Context, q ListQuery) (known []history.Stored
 	case q.Fleet == "" || q.Session == "":
 		return nil, false, nil
 	}
+	latest := map[string]history.Stored{} // by ID, because one that changes meanwhile may come again
 	count := 0
+	held := 0
 	add := func(s history.Stored) bool {
 		if s.Revision > q.After && !s.Changed.Before(q.Since) {
-			known = append(known, history.Stored{Fleet: s.Fleet, ID: s.ID, Revision: s.Revision})
+			held += len(s.Data)
+			if held > maxHeldBytes {
+				s.Data = nil
+			}
+			latest[s.ID] = s
 		}
 		count++
 		return count <= maxSorted
 	}
 	if q.Key != "" {
-		s, err := k.records.Get(ctx, q.Fleet, idOf(q.Fleet, q.Session, q.Key))
-		isComplete = add(s)
-		return known, isComplete, err
+		var s history.Stored
+		s, err = k.records.Get(ctx, q.Fleet, idOf(q.Fleet, q.Session, q.Key))
+		add(s)
+	} else {
+		err = k.records.OfSession(ctx, q.Fleet, prefixOf(q.Fleet, q.Session), add)
 	}
-	err = k.records.OfSession(ctx, q.Fleet, prefixOf(q.Fleet, q.Session), add)
-	return known, count <= maxSorted, err
+	return slices.Collect(maps.Values(latest)), count <= maxSorted, err
 }
 
 // indexed returns the Fleet, ID and Revision of the live records that a query selects.

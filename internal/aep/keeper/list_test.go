@@ -105,3 +105,21 @@ func TestAListSelectsOnlyByWhatItsReaderSees(t *testing.T) {
 		}
 	})
 }
+
+// Covers R5050.
+func TestAListOfASessionReadsEachRecordOnce(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		var keys []string
+		for i := range 40 {
+			keys = append(keys, fmt.Sprintf("k%02d", i))
+			n.open(keys[i])
+		}
+		n.pass(time.Minute)
+		n.file.revisits.Store(true)
+		before := n.file.reads.Load()
+		n.wantListed("ada", "session=job", strings.Join(keys, " "))
+		wantEqual(t, "reads of single records", n.file.reads.Load()-before, 0)
+		n.wantListed("ada", "state=open", strings.Join(keys, " "))
+		wantEqual(t, "open records in one page", len(n.list("ada", "state=open")), len(keys))
+	})
+}
