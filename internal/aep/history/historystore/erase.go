@@ -18,6 +18,13 @@ const maxDeletions = 1024
 // checkpointWait is how long erasing waits for a checkpoint without the sessions.
 const checkpointWait = 30 * time.Second
 
+// A pass reads the whole file, however little it erases. So the eraser then rests for restFactor
+// times as long, up to maxRest, and all deletions of that time share the next pass.
+const (
+	restFactor = 4
+	maxRest    = time.Minute
+)
+
 type session struct{ fleet, name string }
 
 // place is a record's position in the log. It counts the markers before it in
@@ -37,11 +44,20 @@ type eraser struct {
 	next, last uint64    // the rows left to rewrite; last is 0 between passes
 	waitsSince time.Time // for the checkpoint
 	scrubbed   bool
+	hasBacklog bool      // the pass may have left markers, so no rest follows
+	restsUntil time.Time // zero after the rest
 }
+
+// hasWork reports whether run must be called even if the file does not change.
+func (e *eraser) hasWork() bool { return e.last != 0 || !e.restsUntil.IsZero() }
 
 // run starts or continues a pass, if a deletion is pending.
 func (e *eraser) run(ctx context.Context) error {
 	l := e.log
+	if time.Now().Before(e.restsUntil) {
+		return nil
+	}
+	e.restsUntil = time.Time{}
 	if e.last == 0 {
 		if err := l.read(e.plan); err != nil || e.last == 0 {
 			return err
@@ -52,6 +68,7 @@ func (e *eraser) run(ctx context.Context) error {
 			return err
 		}
 	}
+	began := time.Now()
 	for e.next <= e.last {
 		if err := e.rewriteSlice(ctx); err != nil {
 			return err
@@ -72,11 +89,16 @@ func (e *eraser) run(ctx context.Context) error {
 	err := l.write(ctx, func(c *sqldb.Conn, _ *totals) error {
 		return c.Exec("DELETE FROM deletions WHERE number <= ?", e.last)
 	})
-	if err == nil {
-		l.cfg.Logger.Info("erased deleted sessions from the history", "sessions", len(e.markers), "fleets", len(e.fleets))
-		*e = eraser{log: l}
+	if err != nil {
+		return err
 	}
-	return err
+	l.cfg.Logger.Info("erased deleted sessions from the history", "sessions", len(e.markers), "fleets", len(e.fleets))
+	next := eraser{log: l}
+	if !e.hasBacklog {
+		next.restsUntil = time.Now().Add(min(restFactor*time.Since(began), maxRest))
+	}
+	*e = next
+	return nil
 }
 
 // leftCheckpoint reports whether the deleted sessions are gone from the checkpoint (R1606).
@@ -113,7 +135,9 @@ func (e *eraser) leftCheckpoint(ctx context.Context) (bool, error) {
 func (e *eraser) plan(c *sqldb.Conn, t *totals) error {
 	e.markers = map[session]place{}
 	var number uint64
+	count := 0
 	err := c.Rows("SELECT number FROM deletions ORDER BY number LIMIT ?", []any{maxDeletions}, func(rows *sql.Rows) error {
+		count++
 		if err := rows.Scan(&number); err != nil || number <= t.trimmed {
 			return err
 		}
@@ -134,6 +158,7 @@ func (e *eraser) plan(c *sqldb.Conn, t *totals) error {
 	}
 	if err == nil {
 		e.last = number
+		e.hasBacklog = count == maxDeletions
 	}
 	return err
 }

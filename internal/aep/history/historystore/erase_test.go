@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -119,6 +120,43 @@ func TestDeletionOutlastsAnotherReader(t *testing.T) {
 	wantErr(t, backup.read(func(*sqldb.Conn, *totals) error { return e.run(t.Context()) }), sqldb.ErrBusy)
 	if onDisk(t, l, secret) != 1 {
 		t.Fatal("the reader's snapshot is not on the disk")
+	}
+	wantErr(t, e.run(t.Context()), nil)
+	wantErased(t, l, secret)
+}
+
+// Covers R808.
+func TestDeletionsDuringTheRestShareOnePass(t *testing.T) {
+	l, first, second, third := open(t, testConfig(t)), event("a", 50), event("b", 50), event("c", 50)
+	stopUpkeep(l)
+	e := eraser{log: l}
+	wantErr(t, errors.Join(add(l, first, second, third, marker("a")), e.run(t.Context())), nil)
+	wantErased(t, l, first)
+	if e.restsUntil.IsZero() || !e.hasWork() {
+		t.Fatal("no rest follows a pass, or nothing would end it")
+	}
+
+	e.restsUntil = time.Now().Add(time.Hour)
+	wantErr(t, errors.Join(add(l, marker("b")), e.run(t.Context()), add(l, marker("c")), e.run(t.Context())), nil)
+	wantEvents(t, l, second, third)
+	e.restsUntil = time.Now()
+	wantErr(t, e.run(t.Context()), nil)
+	wantErased(t, l, second, third)
+}
+
+// Covers R808.
+func TestNoRestDelaysABacklogOfDeletions(t *testing.T) {
+	l, secret := open(t, testConfig(t)), event("last", 50)
+	stopUpkeep(l)
+	batches := make([]history.NewBatch, maxDeletions)
+	for i := range batches {
+		batches[i] = history.NewBatch{ID: fmt.Sprint(i), Parts: []history.Group{history.Pack([]history.Record{marker("a")})}}
+	}
+	_, err := l.AppendEach(t.Context(), batches)
+	e := eraser{log: l}
+	wantErr(t, errors.Join(err, add(l, secret, marker("last")), e.run(t.Context())), nil)
+	if !e.restsUntil.IsZero() {
+		t.Error("the eraser rests although a deletion is left")
 	}
 	wantErr(t, e.run(t.Context()), nil)
 	wantErased(t, l, secret)

@@ -3,6 +3,7 @@ package historystore
 import (
 	"bytes"
 	"context"
+	"database/sql"
 	"encoding/binary"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
@@ -10,6 +11,11 @@ import (
 
 // scrubPages is how many pages one read examines.
 const scrubPages = 256
+
+// selectTablePages returns the pages of a range that begin with one of two bytes, and so spares
+// copying the overflow pages. sqlite_dbpage can seek only to a single number.
+const selectTablePages = `WITH RECURSIVE numbers (n) AS (VALUES (?1) UNION ALL SELECT n + 1 FROM numbers WHERE n < ?2)
+	SELECT pgno, data FROM numbers CROSS JOIN sqlite_dbpage ON pgno = n WHERE substr(data, 1, 1) IN (?3, ?4)`
 
 // scrub zeroes the unallocated space in the pages that hold rows. When SQLite
 // rebuilds a page, it leaves copies of rows there, which secure_delete misses.
@@ -46,11 +52,18 @@ func (l *Log) scrubRange(ctx context.Context, first, last int) error {
 
 // scrubbedPages calls f with a clean copy of each page that has leftovers.
 func scrubbedPages(c *sqldb.Conn, first, last int, f func(number int, page []byte) error) error {
-	for number := first; number <= last; number++ {
+	pages := map[int][]byte{}
+	err := c.Rows(selectTablePages, []any{first, last, []byte{tableLeaf}, []byte{tableInterior}}, func(rows *sql.Rows) error {
+		var number int
 		var page []byte
-		if err := c.Row("SELECT data FROM sqlite_dbpage WHERE pgno = ?", []any{number}, &page); err != nil {
-			return err
-		}
+		err := rows.Scan(&number, &page)
+		pages[number] = page
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for number, page := range pages {
 		gap, err := leftovers(c, number, page)
 		if err != nil {
 			return err

@@ -18,7 +18,7 @@ const walLinger = time.Minute
 //
 // A full round decodes every fleet's share several times, so an idle log skips it. Work can
 // arise only from a commit, a call of wakeUpkeep, a row that expires, or an earlier round that
-// has left some: after an error, or to wait for a checkpoint.
+// has left some: after an error, or to wait for a checkpoint or for the end of the eraser's rest.
 func (l *Log) upkeep(ctx context.Context) {
 	defer close(l.stopped)
 	timer := time.NewTimer(l.cfg.UpkeepInterval)
@@ -27,7 +27,7 @@ func (l *Log) upkeep(ctx context.Context) {
 	e := eraser{log: l}
 	f := forgetter{log: l}
 	for failing := false; ; {
-		hasWork := failing || e.last != 0 || l.guard.wantsSave()
+		hasWork := failing || e.hasWork() || l.guard.wantsSave()
 		select {
 		case <-timer.C:
 			timer.Reset(tick.Until(l.cfg.UpkeepInterval))
