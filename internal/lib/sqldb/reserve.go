@@ -23,12 +23,16 @@ func (d *DB) Begin() error {
 	if err := d.checkLoss(d.keepReserve()); err != nil {
 		return err
 	}
-	return d.Turnstile.Pass(func() error {
+	err := d.Turnstile.Pass(func() error {
 		if err := d.testDisk(); err != nil {
 			return err
 		}
 		return d.Writer.Begin()
 	})
+	if err == nil {
+		d.padWAL()
+	}
+	return err
 }
 
 // Room returns how many bytes the transaction of the last Begin may write, so

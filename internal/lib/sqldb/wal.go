@@ -3,6 +3,7 @@ package sqldb
 import (
 	"errors"
 	"fmt"
+	"io"
 	"time"
 )
 
@@ -18,6 +19,8 @@ const (
 	LongWALPages = 2 * AutoCheckpointPages
 	// WALKeepBytes is the size that the file is truncated to when it restarts.
 	WALKeepBytes = 64 << 20
+	// walStepBytes holds about 30 small commits, and takes about as long to write as one sync.
+	walStepBytes = 256 << 10
 )
 
 // EnableWAL switches the database to a write-ahead log. It retries for the
@@ -37,6 +40,21 @@ func (c *Conn) EnableWAL() error {
 		if !errors.Is(err, ErrBusy) || time.Now().After(end) {
 			return err
 		}
+	}
+}
+
+// padWAL appends zeros up to a multiple of walStepBytes, which SQLite takes for the end of the
+// log. The next commits overwrite them, so their syncs need not record a new size and new
+// blocks, which costs another wait for the disk. fallocate would only put that off.
+//
+// It needs the write lock, without which another process could append frames meanwhile.
+func (d *DB) padWAL() {
+	wal := d.disk.wal
+	if wal == nil || d.roomyPages != 0 || !d.opt.syncsCommits() {
+		return
+	}
+	if end, err := wal.Seek(0, io.SeekEnd); err == nil && end%walStepBytes != 0 {
+		_, _ = wal.WriteAt(make([]byte, walStepBytes-end%walStepBytes), end) // the commit meets the same error, if it matters
 	}
 }
 

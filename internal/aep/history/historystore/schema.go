@@ -117,7 +117,8 @@ func queryTotals(c *sqldb.Conn, query string) (*totals, error) {
 
 func (t *totals) save(c *sqldb.Conn) error {
 	column := fields.Write(sharesVersion, func(c *fields.Codec) { t.describe(c, &t.extent) })
-	return c.Exec("UPDATE totals SET trimmed = ?, last = ?, bytes = ?, shares = ?", t.trimmed, t.last, t.bytes, column)
+	// Without the WHERE, the trigger would make SQLite list the rows in a temporary table first.
+	return c.Exec("UPDATE totals SET trimmed = ?, last = ?, bytes = ?, shares = ? WHERE id = 1", t.trimmed, t.last, t.bytes, column)
 }
 
 // committedTotals are those of the writer's latest commit. They save the next transaction a
