@@ -1,7 +1,9 @@
 package entry
 
 import (
+	"crypto/sha256"
 	"strconv"
+	"unsafe"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
@@ -65,8 +67,46 @@ func (s *fleetSelector) Size() (bytes, keys int) {
 	return bytes + aep.TextBytes(s.canonical), keys
 }
 
+// leastDigestedBytes is the length of a canonical text from which a digest replaces it.
+const leastDigestedBytes = 512
+
+// largeSelector has a short canonical text, and knows its size. At each change of a socket's
+// subscriptions, the engine joins and sums those of all of them.
+type largeSelector struct {
+	fanout.Selector
+	filter      *aep.Filter
+	digest      string
+	bytes, keys int
+}
+
+type sizedSelector interface {
+	fanout.Selector
+	fanout.Sized
+}
+
+// digested returns a small selector as it is.
+func digested(s sizedSelector, filter *aep.Filter) fanout.Selector {
+	if len(s.Canonical()) < leastDigestedBytes {
+		return s
+	}
+	sum := sha256.Sum256([]byte(s.Canonical()))
+	large := &largeSelector{Selector: s, filter: filter, digest: "\x00" + string(sum[:])} // no other text begins so
+	large.bytes, large.keys = s.Size()
+	large.bytes += int(unsafe.Sizeof(*large)) + aep.TextBytes(large.digest)
+	return large
+}
+
+// Canonical implements fanout.Selector.
+func (s *largeSelector) Canonical() string { return s.digest }
+
+// Description implements serve.DescribedSelector.
+func (s *largeSelector) Description() string { return s.filter.Canonical() }
+
+// Size implements fanout.Sized.
+func (s *largeSelector) Size() (bytes, keys int) { return s.bytes, s.keys }
+
 // SelectorOf returns a filter on the events of all fleets.
-func SelectorOf(filter *aep.Filter) fanout.Selector { return selector{filter} }
+func SelectorOf(filter *aep.Filter) fanout.Selector { return digested(selector{filter}, filter) }
 
 // SelectorIn returns a filter on the events of one fleet.
 func SelectorIn(key FleetKey, fleet string, filter *aep.Filter) fanout.Selector {
@@ -74,7 +114,7 @@ func SelectorIn(key FleetKey, fleet string, filter *aep.Filter) fanout.Selector 
 		fleet += "#" + strconv.FormatUint(key.fleet.mask, 36)
 	}
 	s := &fleetSelector{filter, key, fleet + filter.Canonical()}
-	return Shared(s, key)
+	return digested(Shared(s, key), filter)
 }
 
 // PermitOf wraps the filter that limits which events a client may see. The engine uses it to
