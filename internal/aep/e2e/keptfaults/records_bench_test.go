@@ -66,6 +66,12 @@ func BenchmarkRecords(b *testing.B) {
 				b.Fatalf("approvals lists %d records, want %d", got, recentCount)
 			}
 		}
+		// Unlike a known key, a new one waits until the node has read the records.
+		n.stop()
+		begun := time.Now()
+		n.start(current)
+		n.wantAsk(newCall("new"), "open")
+		b.ReportMetric(time.Since(begun).Seconds()*1000, "new-key-ms")
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(full, "start-ms")
 		b.ReportMetric(full-nearlyEmpty, "start-longer-ms")

@@ -16,6 +16,11 @@ const (
 	maxFetchBytes    = 4 << 20
 )
 
+const (
+	keysPerScale = 32 * maxFetchMessages
+	maxScale     = 6 // stays well below the 64 MiB that a server queues for a client
+)
+
 // getter reads a stream's messages by number.
 type getter struct {
 	conn     *connection
@@ -23,7 +28,12 @@ type getter struct {
 	api      func(request string) string
 	subjects string // a pattern for the messages to read
 	filters  bool   // the stream has others
+	scale    int    // raises the limits of a scan's fetches to so many times; 0 for 1
 }
+
+// scaleFor returns the scale for reading so many keys. For each fetch from a bucket, NATS walks
+// all keys that match, so with fetches of a fixed size the time would grow with their square.
+func scaleFor(keys uint64) int { return int(min(keys/keysPerScale, maxScale)) }
 
 func (l *Log) getter() getter {
 	return getter{conn: l.conn, gauge: &l.link.fetches, api: l.api, subjects: l.subject()}
@@ -40,8 +50,9 @@ func (l *Log) askLeader(ctx context.Context, number uint64) (message, error) {
 // scan visits the messages from a number on, until visit returns false or the leader has
 // no more.
 func (g getter) scan(ctx context.Context, from uint64, visit func(message) bool) error {
+	scale := max(g.scale, 1)
 	for {
-		messages, err := g.fetch(ctx, from, maxFetchMessages, maxFetchBytes)
+		messages, err := g.fetch(ctx, from, scale*maxFetchMessages, scale*maxFetchBytes)
 		if len(messages) == 0 {
 			return err
 		}

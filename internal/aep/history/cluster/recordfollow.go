@@ -104,7 +104,9 @@ func (f *recordFollower) catchUp(ctx context.Context) error {
 	if info.State.LastSeq == f.position {
 		return nil
 	}
-	err = f.bucket.getter("*.*.*").scan(ctx, f.position+1, func(m message) bool {
+	all := f.bucket.getter("*.*.*")
+	all.scale = scaleFor(info.State.Msgs)
+	err = all.scan(ctx, f.position+1, func(m message) bool {
 		f.take(m)
 		return true
 	})
