@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
 // list returns the records of all pages.
@@ -121,5 +122,25 @@ func TestAListOfASessionReadsEachRecordOnce(t *testing.T) {
 		wantEqual(t, "reads of single records", n.file.reads.Load()-before, 0)
 		n.wantListed("ada", "state=open", strings.Join(keys, " "))
 		wantEqual(t, "open records in one page", len(n.list("ada", "state=open")), len(keys))
+	})
+}
+
+// Covers R5002, R5050.
+func TestASlowStartAcknowledgesOnlyWhatItLists(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.open("old")
+		n = n.restart(&file{loadTime: history.DefaultWait * 3 / 2})
+		n.want("old", "open")
+		early, list := n.send("ci", "POST /questions", bodyOf("early")), n.send("ada", "GET /questions?state=open", "")
+		n.pass(history.DefaultWait)
+		wantEqual(t, "a new key that has waited too long", read(early).Status, "503")
+		wantEqual(t, "a list that would be incomplete", read(list).Status, "503")
+
+		late := n.send("ci", "POST /questions", bodyOf("late"))
+		n.pass(history.DefaultWait)
+		wantEqual(t, "a new key that has waited for the index", read(late).String(), "open")
+		n.wantListed("ada", "state=open", "late old")
+		n.want("early", "open")
+		n.wantListed("ada", "state=open", "early late old")
 	})
 }

@@ -55,6 +55,7 @@ type file struct {
 	*historystore.Log
 	maxBytes         int64                  // of the log, or 0
 	isOlder          bool                   // it knows no records, like an older release
+	loadTime         time.Duration          // before Follow begins, as in a cluster with many records
 	losesAcks        atomic.Bool            // a swap happens, and reports an error
 	revisits         atomic.Bool            // a session's records come twice, as in a cluster after a change
 	stalls           atomic.Bool            // the next append outlasts its request
@@ -89,6 +90,13 @@ func (r faultyRecords) Get(ctx context.Context, fleet, id string) (history.Store
 func (r faultyRecords) Charges(ctx context.Context) (map[string]int64, error) {
 	r.file.charges.Add(1)
 	return r.inner.Charges(ctx)
+}
+
+func (r faultyRecords) Follow(ctx context.Context, visit func(history.Stored), ready func()) error {
+	if r.file.loadTime > 0 {
+		time.Sleep(r.file.loadTime)
+	}
+	return r.inner.Follow(ctx, visit, ready)
 }
 
 func (f *file) AppendEach(ctx context.Context, batches []history.NewBatch) (uint64, error) {
