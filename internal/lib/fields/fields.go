@@ -18,7 +18,12 @@ type Codec struct {
 
 // Write returns the record of the fields that describe passes on.
 func Write(version byte, describe func(*Codec)) []byte {
-	c := Codec{b: append(make([]byte, 0, 512), version)}
+	return Overwrite(make([]byte, 0, 512), version, describe)
+}
+
+// Overwrite is Write in the memory of an earlier record.
+func Overwrite(earlier []byte, version byte, describe func(*Codec)) []byte {
+	c := Codec{b: append(earlier[:0], version)}
 	describe(&c)
 	return binary.BigEndian.AppendUint32(c.b, crc32.ChecksumIEEE(c.b))
 }

@@ -97,6 +97,7 @@ type totals struct {
 	shares
 	// These are not stored.
 	tags     *rowTags
+	encoded  []byte   // the shares of the last save; with many fleets, most of a commit's memory
 	incoming []newRow // counted, but not inserted yet
 	held     bool     // the guard has stopped a trim
 	squeezed []string // the fleets that have lost rows because they held most
@@ -116,9 +117,9 @@ func queryTotals(c *sqldb.Conn, query string) (*totals, error) {
 }
 
 func (t *totals) save(c *sqldb.Conn) error {
-	column := fields.Write(sharesVersion, func(c *fields.Codec) { t.describe(c, &t.extent) })
+	t.encoded = fields.Overwrite(t.encoded, sharesVersion, func(c *fields.Codec) { t.describe(c, &t.extent) })
 	// Without the WHERE, the trigger would make SQLite list the rows in a temporary table first.
-	return c.Exec("UPDATE totals SET trimmed = ?, last = ?, bytes = ?, shares = ? WHERE id = 1", t.trimmed, t.last, t.bytes, column)
+	return c.Exec("UPDATE totals SET trimmed = ?, last = ?, bytes = ?, shares = ? WHERE id = 1", t.trimmed, t.last, t.bytes, t.encoded)
 }
 
 // committedTotals are those of the writer's latest commit. They save the next transaction a
@@ -131,7 +132,7 @@ type committedTotals struct {
 // keep directly follows the commit of t.
 func (k *committedTotals) keep(c *sqldb.Conn, t *totals) {
 	if version, err := c.DataVersion(); err == nil {
-		*t = totals{extent: t.extent, shares: t.shares, tags: t.tags}
+		*t = totals{extent: t.extent, shares: t.shares, tags: t.tags, encoded: t.encoded}
 		*k = committedTotals{t, version}
 	}
 }
