@@ -7,12 +7,13 @@ import os
 import sys
 import threading
 import weakref
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from ._errors import SluiceError, require
+from ._outbox import MustWait, Outbox
 
 _T = TypeVar("_T")
 
@@ -26,8 +27,9 @@ class Loop:
     Where that may be too late to start a thread, an idle one waits for the work.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, outbox: Outbox) -> None:
         self.is_stopped = False
+        self._outbox = outbox
         self._process = 0  # of the first work
         self._lock = threading.RLock()  # no work arrives after the stop
         self._stop = asyncio.Event()
@@ -52,6 +54,9 @@ class Loop:
         async def run() -> _T:
             return await work()
 
+        return self._submit(lambda loop: asyncio.run_coroutine_threadsafe(run(), loop))
+
+    def _submit(self, schedule: Callable[[asyncio.AbstractEventLoop], _T]) -> _T:
         message = "the client was used in the parent: connect again after a fork"
         require(not self.is_inherited(), message)
         self._process = os.getpid()  # first, because a child may inherit the lock held
@@ -60,8 +65,7 @@ class Loop:
             if not self._started.done():
                 self._start_thread()
                 self._wake.set()
-            loop = self._started.result()
-            return asyncio.run_coroutine_threadsafe(run(), loop)
+            return schedule(self._started.result())
 
     def _start_thread(self) -> None:
         """Starts the thread, unless this process has it."""
@@ -88,9 +92,12 @@ class Loop:
             if not self.is_stopped:
                 raise
 
-    def call(self, work: Callable[[], Awaitable[_T]]) -> _T:
+    def _require_other_thread(self) -> None:
         elsewhere = threading.current_thread() is not self._thread
         require(elsewhere, "on_problem cannot call the client")
+
+    def call(self, work: Callable[[], Awaitable[_T]]) -> _T:
+        self._require_other_thread()
         result = self.start(work)
         try:
             return result.result()
@@ -98,6 +105,37 @@ class Loop:
             raise SluiceError("usage", "the client is closed") from None
         finally:
             result.cancel()  # after KeyboardInterrupt, this withdraws a question
+
+    def call_plain(self, function: Callable[[], _T]) -> _T:
+        """Is like call, but needs no task. What the function wakes has a turn first."""
+        results: list[_T] = []
+        errors: list[BaseException] = []
+        done = threading.Lock()
+        done.acquire()
+
+        def run(loop: asyncio.AbstractEventLoop) -> None:
+            try:
+                results.append(function())
+            except BaseException as error:
+                errors.append(error)
+            loop.call_soon(done.release)
+
+        self._require_other_thread()
+        self._submit(lambda loop: loop.call_soon_threadsafe(run, loop))
+        done.acquire()
+        if errors:
+            raise errors.pop()
+        return results[0]
+
+    def publish(self, work: Callable[[], Coroutine[Any, Any, _T]]) -> _T:
+        """Is a cheaper call for work that Outbox.write_through can run.
+
+        The caller's own thread must not run it: a signal's handler could interrupt it
+        anywhere, and then raise or call the client.
+        """
+        with suppress(MustWait):
+            return self.call_plain(lambda: self._outbox.write_through(work()))
+        return self.call(work)
 
     def stop_if_unused(self) -> bool:
         """Reports whether there was no work, and then accepts none."""

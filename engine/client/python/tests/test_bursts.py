@@ -2,12 +2,20 @@
 
 import asyncio
 import json
+import queue
 import sys
+import threading
 import unittest
 from contextlib import suppress
+from typing import Any
+from unittest.mock import patch
 
 from websockets.asyncio.server import ServerConnection, serve
 from websockets.exceptions import ConnectionClosed
+from websockets.sync import server as threaded
+
+from sluice_client import _publisher, _window, blocking
+from sluice_client._loop import Loop
 
 BURST = 30  # of small events, which fit into the first window of R4091
 
@@ -74,3 +82,72 @@ class Bursts(unittest.IsolatedAsyncioTestCase):
                 child.kill()
             await child.wait()
         return burst
+
+
+class WritingThrough(unittest.TestCase):
+    def begin(self, **options: Any) -> None:
+        """Opens a session whose writer is idle, on a relay that confirms every ping."""
+        self.arrived: queue.Queue[dict[str, Any]] = queue.Queue()
+
+        def relay(socket: threaded.ServerConnection) -> None:
+            socket.recv()
+            socket.send('{"type":"hello"}')
+            with suppress(ConnectionClosed):
+                for text in socket:
+                    self.arrived.put(message := json.loads(text))
+                    if message["type"] == "ping":
+                        socket.send(json.dumps({"type": "pong", "t": message["t"]}))
+
+        server = threaded.serve(relay, "127.0.0.1", 0)
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        url = f"http://127.0.0.1:{server.socket.getsockname()[1]}"
+        self.client = blocking.connect(url, "t", **options)
+        self.addCleanup(self.client.close)
+        self.session = self.client.session()
+        self.session.emit("session.started")
+        self.client.flush()
+        self.assertEqual(self.types(2), ["session.started", "ping"])
+
+    def types(self, count: int) -> list[str]:
+        return [self.arrived.get(timeout=20)["type"] for _ in range(count)]
+
+    def test_a_burst_needs_no_task_and_wakes_the_writer_once(self) -> None:
+        self.begin()
+        writable = self.client._inner._outbox.writable
+        with (
+            patch.object(_publisher, "_PING_DELAY_SECONDS", 3600),
+            patch.object(Loop, "start", side_effect=AssertionError),
+            patch.object(writable, "notify", wraps=writable.notify) as notify,
+        ):
+            for _ in range(5):
+                self.session.emit("progress.status")
+            self.assertEqual(self.types(5), ["progress.status"] * 5)
+        self.assertEqual(notify.call_count, 1)
+
+    def test_a_lone_event_gets_its_ping(self) -> None:
+        self.begin()
+        self.session.emit("progress.status")
+        self.assertEqual(self.types(2), ["progress.status", "ping"])
+
+    def test_what_needs_several_writes_has_left_too(self) -> None:
+        with (
+            patch.object(_window, "_FIRST_BYTES", 1 << 20),
+            patch.object(_publisher, "_PING_DELAY_SECONDS", 3600),
+        ):
+            self.begin()
+            self.session.emit("progress.status")  # the writer now has a timer
+            self.session.emit("session.ended", {"text": "x" * _publisher._WRITE_BYTES})
+            self.assertEqual(len(self.client._inner._outbox.unwritten), 0)
+            self.assertEqual(
+                self.types(3), ["progress.status", "session.ended", "release"]
+            )
+
+    def test_a_call_that_waits_for_room_queues_its_event_once(self) -> None:  # R2754
+        self.begin(max_pending=1000)
+        sent = [self.session.emit("progress.status") for _ in range(20)]
+        self.client.flush()
+        events = [each for each in self.arrived.queue if "seq" in each]
+        self.assertEqual(
+            [(e["seq"], e["id"]) for e in events], list(enumerate(sent, 1))
+        )

@@ -256,7 +256,7 @@ class BlockingReplies(unittest.TestCase):
 
     def test_text_joins_without_a_change_of_threads(self) -> None:  # R3402
         reply = self.begin()
-        with patch.object(Loop, "call", side_effect=AssertionError):
+        with patch.object(Loop, "_submit", side_effect=AssertionError):
             for text in ["c"] * 1000 + ["\ud83d", "\ude00"]:
                 reply.write(text)
         self.session.emit("run.finished", run="r")
