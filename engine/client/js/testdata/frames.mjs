@@ -67,6 +67,7 @@ function randomFrame() {
 connect({ url: "http://127.0.0.1:1", token: "t" }).session("s").emit("session.started");
 await new Promise((resolve) => greeted.once("done", resolve));
 await turn();
+assert(!channel("undici:client:sendHeaders").hasSubscribers, "an open socket still looks at every request of the process");
 
 const frames = Array.from({ length: 300 }, randomFrame);
 const stream = Buffer.concat(frames.map(({ bytes }) => bytes));
