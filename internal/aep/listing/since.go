@@ -23,6 +23,7 @@ func (s *Queries) SessionsSince(queue *Queue, q Query, millis int64) ([]byte, er
 		for _, f := range q.Fleets {
 			r.addSince(&list, f, millis)
 		}
+		list.trim()
 	})
 	for _, f := range q.Fleets {
 		found, err := s.store.ReadCatalog(q.Grant.Fleet, derived.CatalogQuery{
@@ -53,7 +54,16 @@ type sinceList struct {
 	incomplete bool          // summaries were dropped, or are damaged
 }
 
-// trim restores the order and the count after an addition.
+// add sorts only when the list has doubled, so that each of many fleets does not cost a sort of
+// the whole page. Call trim after the last.
+func (list *sinceList) add(l listed) {
+	list.sessions = append(list.sessions, l)
+	if len(list.sessions) >= 2*list.count {
+		list.trim()
+	}
+}
+
+// trim restores the order and the count after additions.
 func (list *sinceList) trim() {
 	list.sessions = slices.DeleteFunc(list.sessions, func(l listed) bool { return l.place().Compare(list.cutoff) < 0 })
 	slices.SortFunc(list.sessions, func(a, b listed) int { return b.place().Compare(a.place()) })
@@ -105,18 +115,17 @@ func (r *lister) addSince(list *sinceList, f *hub.Fleet, millis int64) {
 	added := map[string]bool{}
 	for _, m := range newest.Sorted() {
 		added[m.Session] = true
-		list.sessions = append(list.sessions, listedOf(f, m))
+		list.add(listedOf(f, m))
 	}
 	for _, info := range r.buffersOf(f) {
 		if _, hasSummary := f.Summaries.LastWriteOf(info.Name, r.Filter); hasSummary || added[info.Name] {
 			continue
 		}
 		if l := r.describe(listed{Info: info, fleet: f}); l.members != nil && isWanted(l.place(), l.written.Time) {
-			list.sessions = append(list.sessions, l)
+			list.add(l)
 		}
 	}
 	if batch, millis := f.Summaries.Forgotten(); batch != 0 && recent.Includes(batch, millis) {
 		list.incomplete = true
 	}
-	list.trim()
 }
