@@ -165,7 +165,7 @@ func (a *app) openHistory(ctx context.Context, cmd *cli.Command, damage *damageR
 	if err != nil {
 		return nil, err
 	}
-	f.ReadAllAhead(ctx) // an export reads every row, whatever it selects
+	f.ReadAllAhead(ctx) // even one fleet's rows may lie all over the file
 	return f, nil
 }
 

@@ -18,6 +18,27 @@ type Source interface {
 	Close() error
 }
 
+// FleetSource is a Source that knows whose events a batch has without unpacking it.
+type FleetSource interface {
+	// ReadFleets is Read, but may leave out the batches that have only events of other fleets, also
+	// damaged ones. It may then return none, and Slice.Next may be as high as the next append's number.
+	ReadFleets(ctx context.Context, fleets []string, from, to uint64, maxBytes int) (Slice, error)
+}
+
+// readFunc is Source.Read.
+type readFunc func(ctx context.Context, from, to uint64, maxBytes int) (Slice, error)
+
+// readOfFleets returns the log's cheapest way to read all markers, and the events of some fleets.
+func readOfFleets(log Source, fleets []string) readFunc {
+	source, ok := log.(FleetSource)
+	if !ok {
+		return log.Read
+	}
+	return func(ctx context.Context, from, to uint64, maxBytes int) (Slice, error) {
+		return source.ReadFleets(ctx, fleets, from, to, maxBytes)
+	}
+}
+
 // Selection says which events Export takes. A zero field selects all.
 type Selection struct {
 	Fleets, Sessions []string
@@ -50,7 +71,7 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 	// A marker follows what it hides, so the markers need a pass of their own.
 	deleted := map[sessionKey]Cursor{}
 	erased := Erasures{}
-	err = scan(ctx, log, state, nil, nil, func(Gap, uint64) {}, func(r *Record) error {
+	err = scan(ctx, readOfFleets(log, nil), state, nil, nil, func(Gap, uint64) {}, func(r *Record) error {
 		if r.Kind == KindErase {
 			erased[r.Fleet] = FileErasure(r.After.Batch, r.After.Time)
 		}
@@ -64,7 +85,11 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 	}
 	unknown.Fleets = slices.Compact(slices.Sorted(slices.Values(sel.Fleets)))
 	unknown.Sessions = slices.Compact(slices.Sorted(slices.Values(sel.Sessions)))
-	err = scan(ctx, log, state, sel.Fleets, erased, gap, func(r *Record) error {
+	read := log.Read
+	if len(sel.Fleets) > 0 && len(sel.Sessions) == 0 { // a session is known if any fleet has it
+		read = readOfFleets(log, sel.Fleets)
+	}
+	err = scan(ctx, read, state, sel.Fleets, erased, gap, func(r *Record) error {
 		isRemoved := erased.Hide(r) || r.After.Before(deleted[sessionKey{r.Fleet, r.Session}])
 		if r.Kind != KindEvent || isRemoved {
 			return nil
@@ -84,10 +109,10 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 // scan visits the records of a log in this state, each with its place set. If retention removes
 // batches before scan reaches them, it calls gap, unless they held only other fleets' events or
 // erased ones. An empty fleets means all fleets.
-func scan(ctx context.Context, log Source, state State, fleets []string, erased Erasures, gap func(Gap, uint64), visit func(*Record) error) error {
-	var records []Record
+func scan(ctx context.Context, read readFunc, state State, fleets []string, erased Erasures, gap func(Gap, uint64), visit func(*Record) error) error {
+	var u unpacker
 	for next := max(state.First, 1); next <= state.Last && ctx.Err() == nil; {
-		slice, err := readPastDamage(ctx, log, next, state.Last, state.First, exportBytes)
+		slice, err := readPastDamage(ctx, read, next, state.Last, state.First, exportBytes)
 		if err != nil {
 			return err
 		}
@@ -96,7 +121,8 @@ func scan(ctx context.Context, log Source, state State, fleets []string, erased 
 			gap(Trimmed, next)
 		}
 		for _, b := range slice.Batches {
-			switch records, err = unpackBatch(records, nil, b.Parts); {
+			records, err := u.unpack(b.Parts)
+			switch {
 			case b.IsLoss():
 				gap(Restored, b.Number)
 			case errors.Is(err, ErrDamaged):

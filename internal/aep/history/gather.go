@@ -66,6 +66,7 @@ func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damage
 	// several reads run at once. Their number doubles each round, and goes back to 1 when a read
 	// turns out to have been unnecessary.
 	reads := 1
+	var u unpacker
 	for first := max(j.First(), 1); ; {
 		wants = slices.DeleteFunc(wants, func(w *Want) bool { return w.high < first || w.high <= w.dropped })
 		if len(wants) == 0 {
@@ -80,7 +81,7 @@ func (j *Journal) Gather(ctx context.Context, upTo uint64, wants []*Want, damage
 			for _, r := range runs {
 				if !slices.ContainsFunc(r.leads, lead.isWanted) {
 					reads = 1
-				} else if err := j.gatherRun(r, byKey, damaged); err != nil {
+				} else if err := j.gatherRun(&u, r, byKey, damaged); err != nil {
 					return err
 				}
 			}
@@ -170,12 +171,11 @@ func (j *Journal) readRuns(ctx context.Context, runs []batchRun) {
 }
 
 // gatherRun visits the batches of a run, the last first.
-func (j *Journal) gatherRun(run batchRun, wants map[sessionKey]*Want, damaged func()) error {
+func (j *Journal) gatherRun(u *unpacker, run batchRun, wants map[sessionKey]*Want, damaged func()) error {
 	if run.err != nil {
 		return run.err
 	}
 	log := Cursor{Log: j.placed.Log}
-	var u unpacker
 	for _, b := range slices.Backward(run.batches) {
 		records, err := u.unpack(b.Parts)
 		if errors.Is(err, ErrDamaged) {
@@ -226,7 +226,7 @@ func (x *index) leadsFor(wants []*Want) (low uint64, leads []lead) {
 			b.low = s.base
 		}
 		if other, ok := byHash[hashOf(w.Session)]; ok {
-			b = bounds{min(b.low, other.low), max(b.high, other.high), slices.Concat(other.wants, b.wants)}
+			b = bounds{min(b.low, other.low), max(b.high, other.high), append(other.wants, w)}
 		}
 		byHash[hashOf(w.Session)] = b
 	}

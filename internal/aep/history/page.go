@@ -112,7 +112,11 @@ func (p *page) cached(number uint64) (*block, trims, error) {
 // passDirectly reads batches up to a number for this reader alone, and does not parse them.
 func (p *page) passDirectly(to uint64) error {
 	r := p.rangeOf(p.next)
-	slice, err := p.read(r, p.next, min(to, r.next-1), pageBytes-p.bytes)
+	read := p.j.cfg.Log.Read
+	if len(p.fleets) > 0 && p.at.Kind != AtTime { // any fleet's batch may show where a time begins
+		read = readOfFleets(p.j.cfg.Log, p.fleets)
+	}
+	slice, err := p.read(read, r, p.next, min(to, r.next-1), pageBytes-p.bytes)
 	if err != nil {
 		return err
 	}
@@ -128,7 +132,8 @@ func (p *page) passDirectly(to uint64) error {
 			return nil
 		}
 	}
-	p.pass(&block{from: slice.Next, next: slice.Next}, slice.trims())
+	next := min(slice.Next, p.applied+1)
+	p.pass(&block{from: next, next: next}, slice.trims())
 	return nil
 }
 
@@ -139,8 +144,8 @@ func (p *page) rangeOf(number uint64) blockRange {
 // read reads batches directly from the log, within the range r. It adds the cost to the demand
 // for that range, and loads the range into the cache once the demand is high enough. One reader
 // adds at most the cost of reading the range once, so a lone reader never causes a load.
-func (p *page) read(r blockRange, from, to uint64, maxBytes int) (Slice, error) {
-	slice, err := p.j.read(p.ctx, from, to, maxBytes)
+func (p *page) read(read readFunc, r blockRange, from, to uint64, maxBytes int) (Slice, error) {
+	slice, err := p.j.readWith(p.ctx, read, from, to, maxBytes)
 	if err != nil {
 		return slice, err
 	}
@@ -187,7 +192,7 @@ func (p *page) firstBatch(from, to uint64) (Cursor, trims, error) {
 		return Cursor{}, t, err
 	}
 	if b == nil {
-		slice, err := p.read(p.rangeOf(to), to, to, 1)
+		slice, err := p.read(p.j.cfg.Log.Read, p.rangeOf(to), to, to, 1)
 		return slice.firstEnd(), slice.trims(), err
 	}
 	if i := b.search(to); i < len(b.batches) && b.batches[i].end.Batch == to {

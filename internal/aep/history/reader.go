@@ -198,7 +198,11 @@ func (p *page) begin() error {
 
 // read reads the log, and tells the cache of the damage that it meets.
 func (j *Journal) read(ctx context.Context, from, to uint64, maxBytes int) (Slice, error) {
-	slice, err := readPastDamage(ctx, j.cfg.Log, from, to, j.First(), maxBytes)
+	return j.readWith(ctx, j.cfg.Log.Read, from, to, maxBytes)
+}
+
+func (j *Journal) readWith(ctx context.Context, read readFunc, from, to uint64, maxBytes int) (Slice, error) {
+	slice, err := readPastDamage(ctx, read, from, to, j.First(), maxBytes)
 	for _, b := range slice.Batches {
 		if len(b.Parts) > 0 && len(b.Parts[0]) < headerBytes {
 			j.cache.noteDamage(b.Number)
@@ -207,14 +211,14 @@ func (j *Journal) read(ctx context.Context, from, to uint64, maxBytes int) (Slic
 	return slice, err
 }
 
-// readPastDamage is log.Read, but returns what the storage cannot read as a damaged
+// readPastDamage is read, but returns what the storage cannot read as a damaged
 // batch. No batch below first is held.
-func readPastDamage(ctx context.Context, log Source, from, to, first uint64, maxBytes int) (Slice, error) {
-	slice, err := log.Read(ctx, from, to, maxBytes)
+func readPastDamage(ctx context.Context, read readFunc, from, to, first uint64, maxBytes int) (Slice, error) {
+	slice, err := read(ctx, from, to, maxBytes)
 	if errors.Is(err, ErrDamaged) && from < to {
 		from = max(from, first)
 		to = from
-		slice, err = log.Read(ctx, from, to, maxBytes)
+		slice, err = read(ctx, from, to, maxBytes)
 	}
 	if errors.Is(err, ErrDamaged) {
 		return Slice{Batches: []Batch{{from, [][]byte{nil}}}, Next: from + 1}, nil

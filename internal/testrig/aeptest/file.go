@@ -50,6 +50,12 @@ func (l *CountingFile) Read(ctx context.Context, from, to uint64, maxBytes int) 
 	return slice, err
 }
 
+func (l *CountingFile) ReadFleets(ctx context.Context, fleets []string, from, to uint64, maxBytes int) (history.Slice, error) {
+	slice, err := l.Log.ReadFleets(ctx, fleets, from, to, maxBytes)
+	l.BatchesRead.Add(int64(len(slice.Batches)))
+	return slice, err
+}
+
 func (l *CountingFile) Follow(ctx context.Context, from uint64, f func(uint64, [][]byte) error) error {
 	return l.Log.Follow(ctx, from, func(number uint64, parts [][]byte) error {
 		l.BatchesRead.Add(int64(min(len(parts), 1)))

@@ -96,29 +96,3 @@ func (l *Log) readFrom(from uint64) (s stretch, err error) {
 	})
 	return s, err
 }
-
-// Read implements history.Log.
-func (l *Log) Read(ctx context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
-	s, err := sliceOf(l.read, from, to, maxBytes)
-	used := 0
-	for _, b := range s.Batches {
-		used += packedBytes(b.Parts)
-	}
-	l.start.Step(ctx, used)
-	return s, err
-}
-
-func sliceOf(read func(func(*sqldb.Conn, *totals) error) error, from, to uint64, maxBytes int) (s history.Slice, err error) {
-	err = read(func(c *sqldb.Conn, t *totals) error {
-		if from <= to && to > t.last {
-			return history.ErrReplaced
-		}
-		batches, next, err := readRows(c, t, from, to, maxBytes)
-		s = history.Slice{First: t.trimmed + 1, Next: next, Drops: t.drops()}
-		for _, b := range batches {
-			s.Batches = append(s.Batches, history.Batch{Number: b.number, Parts: b.parts})
-		}
-		return err
-	})
-	return s, err
-}

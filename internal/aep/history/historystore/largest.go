@@ -107,7 +107,7 @@ func (t *totals) oldestOf(c *sqldb.Conn, h holder, atLeast int64, upTo uint64) (
 		}
 	}
 	for run := int64(from) - runRows; ; {
-		err := c.Row("SELECT first FROM runs WHERE holder = ? AND first > ? ORDER BY first LIMIT 1", []any{h.name, run}, &run)
+		err := c.Row(selectNextRun, []any{h.name, run}, &run)
 		if errors.Is(err, sql.ErrNoRows) {
 			return nil, nil
 		} else if err != nil {

@@ -61,6 +61,7 @@ type Log struct {
 	stopped chan struct{}
 
 	latest  atomic.Pointer[appended]
+	view    atomic.Pointer[view] // of the latest read
 	failure atomic.Pointer[error]
 	guard   guard
 	records records
@@ -145,10 +146,10 @@ func (l *Log) openFile() (err error) {
 // State implements history.Log.
 func (l *Log) State(context.Context) (history.State, error) {
 	s := history.State{Boot: l.boot, MaxBytes: l.cfg.MaxBytes, MaxAge: l.cfg.MaxAge}
-	err := l.read(func(_ *sqldb.Conn, t *totals) error {
-		s.First = t.trimmed + 1
-		s.Last = t.last
-		s.Drops = t.drops()
+	err := l.readView(func(_ *sqldb.Conn, v *view) error {
+		s.First = v.trimmed + 1
+		s.Last = v.last
+		s.Drops = v.drops
 		return nil
 	})
 	return s, err

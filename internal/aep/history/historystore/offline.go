@@ -87,7 +87,24 @@ func (f *File) State(context.Context) (s history.State, err error) {
 // Read implements history.Source. Each call has its own snapshot, so that a slow
 // caller does not make a relay's WAL grow.
 func (f *File) Read(_ context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
-	return sliceOf(f.read, from, to, maxBytes)
+	return f.readHeld(nil, from, to, maxBytes)
+}
+
+// ReadFleets implements history.FleetSource.
+func (f *File) ReadFleets(_ context.Context, fleets []string, from, to uint64, maxBytes int) (history.Slice, error) {
+	if f.guessed != nil { // nothing says which rows have holders
+		return f.readHeld(nil, from, to, maxBytes)
+	}
+	return f.readHeld(holdersFor(fleets), from, to, maxBytes)
+}
+
+func (f *File) readHeld(holders []string, from, to uint64, maxBytes int) (s history.Slice, err error) {
+	err = f.read(func(c *sqldb.Conn, t *totals) (err error) {
+		v := view{totals: t, drops: t.drops()}
+		s, err = v.slice(c, holders, from, to, maxBytes)
+		return err
+	})
+	return s, err
 }
 
 func (f *File) read(do func(*sqldb.Conn, *totals) error) error {

@@ -1,13 +1,11 @@
 package historystore
 
 import (
-	"database/sql"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 
-	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/fields"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
@@ -103,9 +101,9 @@ type totals struct {
 	squeezed []string // the fleets that have lost rows because they held most
 }
 
-func loadTotals(c *sqldb.Conn) (*totals, error) {
-	return queryTotals(c, "SELECT trimmed, last, bytes, shares FROM totals")
-}
+const selectShares = "SELECT trimmed, last, bytes, shares FROM totals"
+
+func loadTotals(c *sqldb.Conn) (*totals, error) { return queryTotals(c, selectShares) }
 
 func queryTotals(c *sqldb.Conn, query string) (*totals, error) {
 	t := &totals{tags: new(rowTags)}
@@ -189,56 +187,3 @@ const sliceBytes = 1 << 20
 
 // errEnough ends a query early.
 var errEnough = errors.New("enough rows")
-
-// readSlice reads about sliceBytes of the rows from to last, and says where to go on.
-// It returns none only if all are dropped.
-func readSlice(c *sqldb.Conn, t *totals, from, last uint64) (batches []batch, next uint64, err error) {
-	return readRows(c, t, from, last, sliceBytes)
-}
-
-// readRows is readSlice with a limit on the packed size too.
-func readRows(c *sqldb.Conn, t *totals, from, last uint64, maxPacked int) (batches []batch, next uint64, err error) {
-	next = max(from, t.trimmed+1)
-	if next > last {
-		return nil, next, nil
-	}
-	const query = "SELECT number, bytes, parts FROM batches WHERE number BETWEEN ? AND ? ORDER BY number"
-	total := 0
-	packed := 0
-	holesEnd := t.latestDrop() + 1
-	err = c.Rows(query, []any{next, last}, func(rows *sql.Rows) error {
-		var number uint64
-		var size int
-		var row []byte
-		if err := rows.Scan(&number, &size, &row); err != nil {
-			return history.ErrDamaged // a column has the wrong type
-		}
-		if number < next || number > max(next, holesEnd) {
-			return history.ErrDamaged
-		}
-		parts, ok := decodeParts(row)
-		if !ok {
-			parts = [][]byte{nil} // not a valid group, so the Journal reports and skips it
-		}
-		batches = append(batches, batch{number, parts})
-		next = number + 1
-		total += max(size, len(row))
-		packed += len(row)
-		if total >= sliceBytes || packed >= maxPacked || next > last {
-			return errEnough
-		}
-		return nil
-	})
-	switch {
-	case errors.Is(err, errEnough):
-		return batches, next, nil
-	case err == nil && last < holesEnd:
-		return batches, last + 1, nil
-	case err == nil, errors.Is(err, history.ErrDamaged), sqldb.Corrupt(err):
-		if len(batches) > 0 { // the next call begins at the damage, and reports it
-			return batches, next, nil
-		}
-		return nil, 0, fmt.Errorf("%w in row %d of %s: %s", history.ErrDamaged, next, FileName, damageAdvice)
-	}
-	return nil, 0, err
-}

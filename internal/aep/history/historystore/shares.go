@@ -33,6 +33,7 @@ const (
 	createShares = `
 ALTER TABLE totals ADD COLUMN shares BLOB;
 CREATE TABLE runs (holder TEXT NOT NULL, first INTEGER NOT NULL, PRIMARY KEY (holder, first)) WITHOUT ROWID;`
+	selectNextRun = "SELECT first FROM runs WHERE holder = ? AND first > ? ORDER BY first LIMIT 1"
 	runRows       = 256
 	sharesVersion = 1
 )

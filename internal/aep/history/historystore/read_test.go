@@ -1,0 +1,126 @@
+package historystore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// crowded returns a log with three batches of the fleet b, far apart among those of 1,000 other fleets.
+func crowded(t *testing.T) *Log {
+	l := limited(t, testConfig(t), 0)
+	for range 3 {
+		batches := []history.NewBatch{batchOf("b", 10)}
+		for i := range 1000 {
+			batches = append(batches, batchOf(fmt.Sprint("other", i), 10))
+		}
+		commit(t, l, batches...)
+	}
+	return l
+}
+
+// countedSource counts the reads of a log that select fleets, and the batches of all reads.
+type countedSource struct {
+	*Log
+	reads, batches int
+}
+
+func (s *countedSource) Read(ctx context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
+	slice, err := s.Log.Read(ctx, from, to, maxBytes)
+	s.batches += len(slice.Batches)
+	return slice, err
+}
+
+func (s *countedSource) ReadFleets(ctx context.Context, fleets []string, from, to uint64, maxBytes int) (history.Slice, error) {
+	slice, err := s.Log.ReadFleets(ctx, fleets, from, to, maxBytes)
+	s.reads++
+	s.batches += len(slice.Batches)
+	return slice, err
+}
+
+func replayOf(t *testing.T, j *history.Journal, fleet string) string {
+	t.Helper()
+	got, r := notes{fleet: fleet}, j.NewReader(j.State().Start(), nil)
+	r.OfFleet(fleet)
+	for end := false; !end; {
+		var err error
+		if end, err = r.Read(t.Context(), &got); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if r.Cursor() != j.Head() {
+		t.Errorf("the reader ends at %+v, and the log at %+v", r.Cursor(), j.Head())
+	}
+	return got.text
+}
+
+// Covers R837.
+func TestAFleetsReaderUnpacksNoOtherFleetsBatches(t *testing.T) {
+	j, _ := startJournal(t, crowded(t))
+	if got := replayOf(t, j, "b"); got != "bbb" || j.CacheStats().BatchesRead != 3 {
+		t.Errorf("got %s from %d batches", got, j.CacheStats().BatchesRead)
+	}
+	if got := replayOf(t, j, "absent"); got != "" {
+		t.Errorf("a fleet without events got %s", got)
+	}
+}
+
+func TestExportUnpacksOnlyItsFleetsBatchesAndTheMarkers(t *testing.T) {
+	l := crowded(t)
+	deletion := history.Record{Kind: history.KindDelete, Fleet: "other7", Session: "other7"}
+	wantErr(t, add(l, deletion), nil)
+	f := func(fleets, want string, wantBatches, maxReads int) {
+		t.Helper()
+		source, got := &countedSource{Log: l}, ""
+		_, err := history.Export(t.Context(), source, history.Selection{Fleets: strings.Fields(fleets)}, func(r *history.Record) error {
+			if slices.Contains([]string{"b", "other7", "other8"}, r.Fleet) {
+				got += r.Session + " "
+			}
+			return nil
+		}, func(why history.Gap, _ uint64) { got += string(why) })
+		if err != nil || got != want || source.batches != wantBatches || source.reads > maxReads {
+			t.Errorf("fleets %q: got %q from %d batches in %d reads (%v)", fleets, got, source.batches, source.reads, err)
+		}
+	}
+	f("b", "b b b ", 1+3+1, 5)
+	f("other7", "", 1+3+1, 5)
+	f("other8 b", "b other8 b other8 b other8 ", 1+6+1, 8)
+	f("", "b other8 b other8 b other8 ", 1+3003+1, 1)
+}
+
+func TestAFleetsReaderPassesNothingThatMayBeItsOwn(t *testing.T) {
+	f := func(change, want string) {
+		t.Helper()
+		l := crowded(t)
+		j, _ := startJournal(t, l)
+		script(t, l, change)
+		if got := replayOf(t, j, "b"); got != want {
+			t.Errorf("%s: got %s, want %s", change, got, want)
+		}
+	}
+	f("UPDATE batches SET parts = x'00' WHERE number = 1002", "b(damaged)b")
+	f("UPDATE batches SET parts = x'' WHERE number = 1002", "b(damaged)b")
+	f("DELETE FROM batches WHERE number = 1002", "b(damaged)b")
+	f("DROP TABLE runs", "bbb")
+	f("UPDATE batches SET id = 'old'; DELETE FROM runs; UPDATE totals SET shares = NULL", "bbb") // as from 1.0.0
+}
+
+func TestReadsShareTheDecodedSharesUntilTheyChange(t *testing.T) {
+	l := crowded(t)
+	drops := func() *history.Drops {
+		slice, err := l.Read(t.Context(), 5, 5, 1)
+		wantErr(t, err, nil)
+		return slice.Drops
+	}
+	if allocations := testing.AllocsPerRun(10, func() { drops() }); allocations > 200 {
+		t.Errorf("a read among 1,000 fleets makes %.0f allocations", allocations)
+	}
+	dropRow(t, l, 2)
+	if got := drops().Fleets["other0"].Batch; got != 2 {
+		t.Errorf("after a drop of batch 2, a read reports %d", got)
+	}
+}
