@@ -109,11 +109,14 @@ func (p *page) cached(number uint64) (*block, trims, error) {
 	}
 }
 
+// skipsOtherFleets is false while the reader looks for a time: any fleet's batch may show where that begins.
+func (p *page) skipsOtherFleets() bool { return len(p.fleets) > 0 && p.at.Kind != AtTime }
+
 // passDirectly reads batches up to a number for this reader alone, and does not parse them.
 func (p *page) passDirectly(to uint64) error {
 	r := p.rangeOf(p.next)
 	read := p.j.cfg.Log.Read
-	if len(p.fleets) > 0 && p.at.Kind != AtTime { // any fleet's batch may show where a time begins
+	if p.skipsOtherFleets() {
 		read = readOfFleets(p.j.cfg.Log, p.fleets)
 	}
 	slice, err := p.read(read, r, p.next, min(to, r.next-1), pageBytes-p.bytes)

@@ -10,12 +10,12 @@ func (p *page) pass(b *block, t trims) {
 	for !p.ended && p.next < b.next {
 		i := b.search(p.next)
 		if i == len(b.batches) {
-			p.passLoss(t, b.next)
+			p.passAbsent(t, b.next)
 			p.next = max(p.next, b.next)
 			return
 		}
 		batch := &b.batches[i]
-		p.passLoss(t, batch.end.Batch)
+		p.passAbsent(t, batch.end.Batch)
 		if batch.end.Batch < p.next {
 			continue
 		}
@@ -103,6 +103,15 @@ func (p *page) moveTo(after Cursor) {
 
 // stopsAtHoles reports whether each hole is a gap of its own, after which other fleets go on.
 func (p *page) stopsAtHoles(t trims) bool { return t.drops != nil && len(p.fleets) == 0 }
+
+// passAbsent handles the numbers before a batch that a block lacks. Other fleets' batches keep two
+// gaps apart even if they are not read, or a trim would hide a much later restore (R832).
+func (p *page) passAbsent(t trims, batch uint64) {
+	p.passLoss(t, batch)
+	if p.next < batch && t.drops != nil && p.skipsOtherFleets() {
+		p.gapped = false
+	}
+}
 
 // passLoss reports what the reader's fleets have lost before the next stored batch,
 // and moves the reader past it (R1813).

@@ -13,11 +13,13 @@ import (
 )
 
 // Both queries return every row of a range, so that a missing one is noticed. The second has
-// NULL for the parts of other holders' rows, which SQLite then does not read.
+// NULL for the parts of other fleets' rows, which SQLite then does not read. An id has no
+// checksum, so a row whose id names no fleet may be anybody's.
 const (
 	ofRange        = " FROM batches WHERE number BETWEEN ? AND ? ORDER BY number"
 	selectAllRows  = "SELECT number, bytes, parts" + ofRange
-	selectHeldRows = "SELECT number, bytes, iif(number <= ? OR " + holderColumn + " IN (SELECT value FROM json_each(?)), parts, NULL)" + ofRange
+	selectHeldRows = "SELECT number, bytes, iif(number > ? AND " + isOtherFleets + ", NULL, ifnull(parts, x''))" + ofRange
+	isOtherFleets  = "id GLOB '* " + fleetPrefix + "*' AND " + holderColumn + " NOT IN (SELECT value FROM json_each(?))"
 )
 
 var _ history.FleetSource = (*Log)(nil)
@@ -133,7 +135,7 @@ func readSlice(c *sqldb.Conn, t *totals, from, last uint64) (batches []batch, ne
 }
 
 // readRows is readSlice with a limit on the packed size too.
-// Unless holders is nil, it passes over the rows of all others.
+// Unless holders is nil, it passes over the rows of other fleets.
 func readRows(c *sqldb.Conn, t *totals, holders []string, from, last uint64, maxPacked int) (batches []batch, next uint64, err error) {
 	next = max(from, t.trimmed+1)
 	if next > last {

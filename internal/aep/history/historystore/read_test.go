@@ -105,8 +105,31 @@ func TestAFleetsReaderPassesNothingThatMayBeItsOwn(t *testing.T) {
 	f("UPDATE batches SET parts = x'00' WHERE number = 1002", "b(damaged)b")
 	f("UPDATE batches SET parts = x'' WHERE number = 1002", "b(damaged)b")
 	f("DELETE FROM batches WHERE number = 1002", "b(damaged)b")
+	f("UPDATE batches SET id = zeroblob(length(id)), parts = zeroblob(length(parts)) WHERE number = 1002", "b(damaged)b")
+	f("UPDATE batches SET id = 'garbled' WHERE number = 1002", "bbb")
 	f("DROP TABLE runs", "bbb")
 	f("UPDATE batches SET id = 'old'; DELETE FROM runs; UPDATE totals SET shares = NULL", "bbb") // as from 1.0.0
+}
+
+// Covers R832.
+func TestOtherFleetsBatchesKeepAFleetsGapsApart(t *testing.T) {
+	f := func(between int, want string) {
+		t.Helper()
+		l := limited(t, testConfig(t), 0)
+		j, _ := startJournal(t, l)
+		id, parts := history.Loss()
+		batches := slices.Concat([]history.NewBatch{batchOf("b", 10), batchOf("b", 10)},
+			slices.Repeat([]history.NewBatch{batchOf("other", 10)}, between), []history.NewBatch{{ID: id, Parts: parts}})
+		commit(t, l, batches...)
+		catchUp(t, j)
+		script(t, l, "UPDATE batches SET parts = x'00' WHERE number = 2")
+		if got := replayOf(t, j, "b"); got != want {
+			t.Errorf("with %d batches between: got %s, want %s", between, got, want)
+		}
+	}
+	f(0, "b(damaged)")
+	f(1, "b(damaged)(restored)")
+	f(3*runRows, "b(damaged)(restored)")
 }
 
 func TestReadsShareTheDecodedSharesUntilTheyChange(t *testing.T) {
