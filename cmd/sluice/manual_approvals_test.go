@@ -166,22 +166,3 @@ func TestManualClientsApprovalPage(t *testing.T) {
 	r.Run(ask)
 	r.Await("refund-1 allow\nrefund-2 deny\nrefund-3 pending\n4 records", r.Last)
 }
-
-func TestTheReadmesApprovalOutlivesItsWorker(t *testing.T) {
-	t.Parallel()
-	worker := manual.ExampleUnder(t, "../README.md", "An approval that outlives its worker", "js")
-	worker.Argument = "" // it prints nothing while it waits
-	r := manual.NewRunner(t, "AEP_TOKEN=worker")
-	r.Save("access.toml", approvalsAccess)
-	r.Serve(approvalsServe)
-
-	kill := r.Start(worker)
-	r.StartScript("sluice tail --since all", "attention.requested")
-	kill()
-	r.RunScript("AEP_TOKEN=ada sluice control respond --yes --option allow --session refunds")
-	r.Run(worker)
-	r.Await("allowed by ada", r.Last)
-
-	r.Start(worker)
-	r.Await("reason: 'taken'", r.Last)
-}

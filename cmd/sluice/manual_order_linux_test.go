@@ -11,7 +11,7 @@ import (
 // and each with the relay, the login and the files that those before it left behind.
 func TestManualInReadingOrder(t *testing.T) {
 	t.Parallel()
-	r := manual.NewRunner(t)
+	r := manual.NewRunner(t, "TZ=UTC")
 	r.RunAll([]manual.Example{{Mode: "serve", Text: "sluice up --no-open --port 8787", Argument: "Press Ctrl-C"}})
 	for _, page := range []string{"publishing.md", "reading.md", "reference/wire.md", "reference/history.md", "reference/usage.md"} {
 		t.Log(page)

@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -31,11 +30,10 @@ func TestManual(t *testing.T) {
 	}
 }
 
-func TestOnlyOneOfTheReadmesFleetsReadsTheEvent(t *testing.T) {
+func TestOnlyOneOfThePlatformsFleetsReadsTheEvent(t *testing.T) {
 	t.Parallel()
 	r := manual.NewRunner(t)
-	examples := manual.Examples(manual.Page(t, "../README.md"))
-	r.RunAll(slices.DeleteFunc(examples, func(e manual.Example) bool { return e.Heading != "In my platform" }))
+	r.RunAll(manual.Examples(manual.Page(t, "platform.md")))
 	acme, globex, _ := strings.Cut(r.Read(r.Last), ": replay-complete")
 	if !strings.Contains(acme, `data: {"aep":"0.1","id":"demo-0",`) {
 		t.Errorf("the publisher's fleet lacks the event:\n%s", acme)

@@ -49,13 +49,10 @@ func newRunner(t *testing.T) *manual.Runner {
 	return r
 }
 
-func TestTheReadmesExampleOverTLS(t *testing.T) {
+func TestThePlatformsExampleOverTLS(t *testing.T) {
 	t.Parallel()
 	r := newRunner(t)
-	for _, example := range manual.Examples(manual.Page(t, "../README.md")) {
-		if example.Heading != "In my platform" {
-			continue
-		}
+	for _, example := range manual.Examples(manual.Page(t, "platform.md")) {
 		example.Text = strings.ReplaceAll(example.Text, plainURL, tlsURL)
 		if strings.Contains(example.Text, "http://") {
 			t.Fatalf("the example does not use %s", plainURL)

@@ -102,17 +102,3 @@ func TestTheManualsExamplesWork(t *testing.T) {
 		}
 	})
 }
-
-func TestTheReadmesExampleWorks(t *testing.T) {
-	forEachClient(t, func(t *testing.T, team *team) {
-		if team.client != "node" {
-			t.Skip("the README shows JavaScript")
-		}
-		team.start()
-		program := team.example("../README.md", "A client in ten lines")
-		question := team.await("deploy-42", "attention.requested")
-		team.dial(machine.people["carol"].Token, "deploy-42").answer(question, `{"option":"allow"}`)
-		awaitOutput(t, program, "allowed by carol\nsession.started\nattention.requested")
-		awaitOutput(t, program, "attention.resolved\nsession.ended")
-	})
-}
