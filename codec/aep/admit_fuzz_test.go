@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 func addSeeds(f *testing.F) {
@@ -80,13 +80,13 @@ func FuzzScan(f *testing.F) {
 	})
 }
 
-func checkMember(t *testing.T, s *Scanner, got *jsontext.Member, want stdMember) {
+func checkMember(t *testing.T, s *Scanner, got *rawjson.Member, want stdMember) {
 	t.Helper()
 	name := s.text[got.Name.Start:got.Name.End]
 	if escaped := bytes.IndexByte(name, '\\') >= 0; escaped != got.Name.Escaped {
 		t.Fatalf("name %q: escaped %v", name, got.Name.Escaped)
 	}
-	if decoded := jsontext.AppendUnescaped(nil, name); string(decoded) != want.name {
+	if decoded := rawjson.AppendUnescaped(nil, name); string(decoded) != want.name {
 		t.Fatalf("name %q, want %q", decoded, want.name)
 	}
 	raw := s.raw(got)
@@ -103,7 +103,7 @@ func checkMember(t *testing.T, s *Scanner, got *jsontext.Member, want stdMember)
 	if err := json.Unmarshal(raw, &value); err != nil {
 		t.Fatal(err)
 	}
-	if decoded := jsontext.AppendUnescaped(nil, raw[1:len(raw)-1]); string(decoded) != value {
+	if decoded := rawjson.AppendUnescaped(nil, raw[1:len(raw)-1]); string(decoded) != value {
 		t.Fatalf("value %q, want %q", decoded, value)
 	}
 }

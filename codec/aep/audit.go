@@ -1,7 +1,7 @@
 package aep
 
 import (
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // AuditCopy returns a command as its subscribers get it (R398). A person may have typed a
@@ -27,7 +27,7 @@ func (s *Scanner) AuditCopy(command *Event) *Event {
 func appendEdited(dst, object []byte, name string, edit func(dst, value []byte) []byte) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
-	for m := jsontext.MembersOf(object); m.Next(); {
+	for m := rawjson.MembersOf(object); m.Next(); {
 		dst = appendName(dst, start, m.RawName)
 		if rawEqual(m.RawName, name) && kindOf(m.Value) == '{' {
 			dst = edit(dst, m.Value)
@@ -42,7 +42,7 @@ func appendEdited(dst, object []byte, name string, edit func(dst, value []byte) 
 func (d *downleveler) appendAnswerWithoutInput(dst, answer []byte) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
-	for m := jsontext.MembersOf(answer); m.Next(); {
+	for m := rawjson.MembersOf(answer); m.Next(); {
 		isValues := rawEqual(m.RawName, "values")
 		switch {
 		case isValues && kindOf(m.Value) == '{':

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Capabilities is what varies in the `capabilities` object of the discovery document and
@@ -28,7 +28,7 @@ func (c Capabilities) Append(dst []byte) []byte {
 		return append(dst, `,"experimental":{"token_subprotocol":true}}`...)
 	}
 	dst = append(dst, `,"experimental":{"boot":`...)
-	dst = jsontext.AppendQuoted(dst, c.Boot)
+	dst = rawjson.AppendQuoted(dst, c.Boot)
 	dst = append(dst, `,"cursor":true,"kept_questions":true,"release":true,"token_subprotocol":true`...)
 	if c.May != nil {
 		dst = appendStrings(append(dst, `,"may":`...), c.May)

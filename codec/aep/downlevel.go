@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strconv"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Downlevel appends the event in text at level to (LevelNone or LevelMetadata,
@@ -68,7 +68,7 @@ func (d *downleveler) appendEvent(dst []byte, to Level) []byte {
 	captureDone := false
 	var kept memberRun
 	text := d.event.Text()
-	for m := jsontext.MembersOf(text); m.Next(); {
+	for m := rawjson.MembersOf(text); m.Next(); {
 		isCapture := rawEqual(m.RawName, "capture")
 		if !isCapture && !rawEqual(m.RawName, "data") {
 			kept.keep(&m)
@@ -84,7 +84,7 @@ func (d *downleveler) appendEvent(dst []byte, to Level) []byte {
 			d.data = m.Value
 			dst = d.appendObject(dst, m.Value, d.table.root(), 0)
 		default:
-			members := jsontext.MembersOf(m.Value)
+			members := rawjson.MembersOf(m.Value)
 			d.lostContent = members.Next()
 		}
 	}
@@ -121,10 +121,10 @@ func (d *downleveler) appendObject(dst, raw []byte, r fieldRange, index int) []b
 	label := r.length > 0 && r.step(".", "label").rule() == fieldLabel
 	var scratch [64]byte
 	var kept memberRun
-	for m := jsontext.MembersOf(raw); m.Next(); {
+	for m := rawjson.MembersOf(raw); m.Next(); {
 		name := m.Name()
 		if bytes.IndexByte(name, '\\') >= 0 {
-			name = jsontext.AppendUnescaped(scratch[:0], name)
+			name = rawjson.AppendUnescaped(scratch[:0], name)
 		}
 		child := r.member(viewString(name))
 		if child.plain() {
@@ -205,7 +205,7 @@ func (d *downleveler) noteReplaced(value, standIn []byte) {
 func (d *downleveler) appendArray(dst, raw []byte, r fieldRange) []byte {
 	dst = append(dst, '[')
 	index := 0 // counts kept elements only, so down-leveling is idempotent
-	for e := jsontext.ElementsOf(raw); e.Next(); {
+	for e := rawjson.ElementsOf(raw); e.Next(); {
 		if !d.keeps(r, e.Value) {
 			d.lostContent = true
 			continue
@@ -225,7 +225,7 @@ func (d *downleveler) appendArray(dst, raw []byte, r fieldRange) []byte {
 
 // appendPrompt appends the generated sentence that replaces a prompt (R249).
 func (d *downleveler) appendPrompt(dst []byte) []byte {
-	dst = jsontext.AppendQuoted(dst, d.event.Agent())
+	dst = rawjson.AppendQuoted(dst, d.event.Agent())
 	dst = append(dst[:len(dst)-1], " requests "...)
 	if kind := memberOf(d.data, "kind"); kindOf(kind) == '"' {
 		dst = append(dst, inner(kind)...)
@@ -235,7 +235,7 @@ func (d *downleveler) appendPrompt(dst []byte) []byte {
 	if subject, ok := d.event.Subject(); ok {
 		dst = append(dst, ": "...)
 		quote := len(dst)
-		dst = jsontext.AppendQuoted(dst, subject)
+		dst = rawjson.AppendQuoted(dst, subject)
 		dst = append(dst[:quote], dst[quote+1:]...)
 		return dst
 	}
@@ -264,7 +264,7 @@ func isNumberOrBoolean(raw []byte) bool { return isBoolean(raw) || isNumber(raw)
 func (d *downleveler) appendMembersIf(dst, raw []byte, keep func(value []byte) bool) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
-	for m := jsontext.MembersOf(raw); m.Next(); {
+	for m := rawjson.MembersOf(raw); m.Next(); {
 		if keep(m.Value) {
 			dst = appendName(dst, start, m.RawName)
 			dst = append(dst, m.Value...)

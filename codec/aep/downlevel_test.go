@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/internal/testrig/outside"
 )
 
@@ -114,7 +114,7 @@ func checkDownleveled(t testing.TB, e *Event, got []byte, to Level) {
 
 func rawMembers(text []byte) map[string]string {
 	all := map[string]string{}
-	for m := jsontext.MembersOf(text); m.Next(); {
+	for m := rawjson.MembersOf(text); m.Next(); {
 		all[decodeString(m.RawName)] += string(m.Value)
 	}
 	return all
@@ -265,7 +265,7 @@ func FuzzDownlevel(f *testing.F) {
 	f.Add("run.started", "a", "", []byte(`{"prompt":"\u0000","\ud800":[{}]}`), true)
 	f.Fuzz(func(t *testing.T, typ, agent, subject string, data []byte, none bool) {
 		text := []byte(`{"aep":"0.1","id":"1","time":"t","source":"s","session":"s","capture":"full","type":`)
-		text = jsontext.AppendQuoted(text, typ)
+		text = rawjson.AppendQuoted(text, typ)
 		text = appendStringMember(text, "agent", agent)
 		if subject != "" {
 			text = appendStringMember(text, "subject", subject)

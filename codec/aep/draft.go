@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unsafe"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
@@ -107,7 +107,7 @@ func (s *Scanner) build() *Event {
 // with its span in Event.body.
 func (d *draft) unescape(raw []byte) ([]byte, span) {
 	from := len(d.tail)
-	d.tail = jsontext.AppendUnescaped(d.tail, raw)
+	d.tail = rawjson.AppendUnescaped(d.tail, raw)
 	return d.tail[from:], span{d.event.textEnd + uint32(from), uint32(len(d.tail) - from)}
 }
 

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 const (
@@ -65,7 +65,7 @@ func (s *Scanner) admitMembers() *EnvelopeError {
 }
 
 // admitCore checks the value of a core attribute.
-func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
+func (s *Scanner) admitCore(m *rawjson.Member, c core) *EnvelopeError {
 	var value []byte // empty unless it is a string
 	var p span
 	if s.text[m.Value.Start] == '"' {
@@ -138,14 +138,14 @@ func (s *Scanner) admitType(typ []byte) *EnvelopeError {
 }
 
 // admitPosition checks seq or epoch (R108). It keeps the epoch's spelling.
-func (s *Scanner) admitPosition(m *jsontext.Member, c core) *EnvelopeError {
+func (s *Scanner) admitPosition(m *rawjson.Member, c core) *EnvelopeError {
 	e := &s.draft.event
 	raw := s.raw(m)
 	if raw[0] == '"' {
 		return refuse("R108", coreNames[c]+" "+s.echo(m)+" is a string; use an integer from 0 to 2^63-1, without quotes")
 	}
 	n, ok := parsePlain(raw)
-	if !ok && (raw[0] == '-' || jsontext.IsDigit(raw[0])) {
+	if !ok && (raw[0] == '-' || rawjson.IsDigit(raw[0])) {
 		var exact Integer
 		if exact, ok = ParseInteger(raw); ok {
 			n, ok = exact.Int64()
@@ -165,7 +165,7 @@ func (s *Scanner) admitPosition(m *jsontext.Member, c core) *EnvelopeError {
 }
 
 // admitExtension checks an extension attribute (R112, R114).
-func (s *Scanner) admitExtension(m *jsontext.Member, name []byte, place span) *EnvelopeError {
+func (s *Scanner) admitExtension(m *rawjson.Member, name []byte, place span) *EnvelopeError {
 	d := &s.draft
 	value := span{m.Value.Start + d.shift, m.Value.End - m.Value.Start}
 	ok := true
@@ -233,7 +233,7 @@ func validName(name []byte) bool {
 	}
 	for _, c := range name {
 		isLower := c >= 'a' && c <= 'z'
-		if !isLower && !jsontext.IsDigit(c) {
+		if !isLower && !rawjson.IsDigit(c) {
 			return false
 		}
 	}
@@ -253,7 +253,7 @@ func validTraceparent(p []byte) bool {
 	for _, c := range p {
 		if c == '-' {
 			dashes++
-		} else if !jsontext.IsDigit(c) && (c < 'a' || c > 'f') {
+		} else if !rawjson.IsDigit(c) && (c < 'a' || c > 'f') {
 			return false
 		}
 	}
@@ -261,7 +261,7 @@ func validTraceparent(p []byte) bool {
 }
 
 // echo returns the raw value of a member for a refusal.
-func (s *Scanner) echo(m *jsontext.Member) string {
+func (s *Scanner) echo(m *rawjson.Member) string {
 	raw := s.raw(m)
 	if raw[0] == '"' {
 		raw = raw[1 : len(raw)-1]

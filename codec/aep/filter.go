@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/internal/strlist"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Filter is a compiled attr-match filter (contract, section 9): predicates on
@@ -209,7 +209,7 @@ func (f *Filter) appendCanonical(dst []byte) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(jsontext.AppendQuoted(dst, p.name), ':')
+		dst = append(rawjson.AppendQuoted(dst, p.name), ':')
 		dst = p.appendCanonical(dst)
 	}
 	return append(dst, '}')
@@ -227,10 +227,10 @@ func (p *predicate) appendCanonical(dst []byte) []byte {
 		return dst
 	}
 	for _, s := range p.texts {
-		dst = jsontext.AppendQuoted(next(), s)
+		dst = rawjson.AppendQuoted(next(), s)
 	}
 	for _, s := range p.prefixes {
-		dst = jsontext.AppendQuoted(next(), s+"*")
+		dst = rawjson.AppendQuoted(next(), s+"*")
 	}
 	for _, n := range p.numbers {
 		dst = strconv.AppendInt(next(), n, 10)
@@ -245,7 +245,7 @@ func (p *predicate) appendCanonical(dst []byte) []byte {
 		dst = append(next(), "true"...)
 	}
 	for _, s := range p.levelNames() {
-		dst = jsontext.AppendQuoted(next(), s)
+		dst = rawjson.AppendQuoted(next(), s)
 	}
 	if len(dst) == start {
 		dst = append(dst, `""`...)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // ErrFilterSyntax is returned for a filter that is not a JSON text.
@@ -37,7 +37,7 @@ func ParseFilter(raw []byte) (*Filter, error) {
 	}
 	f := &Filter{}
 	seen := make(map[string]struct{})
-	for m := jsontext.MembersOf(raw); m.Next(); {
+	for m := rawjson.MembersOf(raw); m.Next(); {
 		name := decodeString(m.RawName)
 		if _, ok := seen[name]; ok {
 			return nil, &FilterError{"member given twice: " + quote([]byte(name))}
@@ -88,7 +88,7 @@ func (f *Filter) add(name string, value []byte) error {
 
 func (p *predicate) addArray(raw []byte) error {
 	empty := true
-	for e := jsontext.ElementsOf(raw); e.Next(); {
+	for e := rawjson.ElementsOf(raw); e.Next(); {
 		empty = false
 		if err := p.addScalar(e.Value); err != nil {
 			return err
@@ -159,7 +159,7 @@ func (p *predicate) addRange(raw []byte) error {
 	}
 	lowest, highest := SeverityDebug, SeverityCritical
 	var seen [2]bool
-	for m := jsontext.MembersOf(raw); m.Next(); {
+	for m := rawjson.MembersOf(raw); m.Next(); {
 		bound, place := &lowest, 0
 		switch {
 		case rawEqual(m.RawName, "gte"):

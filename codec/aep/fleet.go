@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // AttrFleet is the attribute in which a relay names an event's fleet, for a reader that
@@ -37,7 +37,7 @@ func AppendWithFleet(dst, text []byte, fleet string) []byte {
 		return dst
 	}
 	dst = append(dst[:len(dst)-1], `,"`+AttrFleet+`":`...)
-	return append(jsontext.AppendQuoted(dst, fleet), '}')
+	return append(rawjson.AppendQuoted(dst, fleet), '}')
 }
 
 // AppendShowsFleet adds the confirmation of [ShowFleet] to the JSON object at the end of dst.

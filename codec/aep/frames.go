@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Error codes of `error` frames (contract, sections 12 to 14).
@@ -173,7 +173,7 @@ func AppendClosing(dst []byte, reason, detail string, delivered []Delivered, wai
 			dst = append(dst, ',')
 		}
 		dst = append(dst, `"session":`...)
-		dst = jsontext.AppendQuoted(dst, d.Session)
+		dst = rawjson.AppendQuoted(dst, d.Session)
 		dst = append(dst, `,"epoch":`...)
 		dst = strconv.AppendInt(dst, d.Epoch, 10)
 		dst = append(dst, `,"seq":`...)
@@ -214,7 +214,7 @@ func AppendRoster(dst, idRaw []byte, entries []RosterEntry) []byte {
 
 func (r *RosterEntry) append(dst []byte) []byte {
 	dst = append(dst, `{"session":`...)
-	dst = jsontext.AppendQuoted(dst, r.Session)
+	dst = rawjson.AppendQuoted(dst, r.Session)
 	if r.Agent != "" {
 		dst = appendStringMember(dst, "agent", r.Agent)
 	}
@@ -250,5 +250,5 @@ func appendStringMember(dst []byte, name, value string) []byte {
 	dst = append(dst, ',', '"')
 	dst = append(dst, name...)
 	dst = append(dst, '"', ':')
-	return jsontext.AppendQuoted(dst, value)
+	return rawjson.AppendQuoted(dst, value)
 }

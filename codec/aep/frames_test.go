@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 func TestFrames(t *testing.T) {
@@ -91,7 +91,7 @@ func FuzzAppendQuoted(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		text := jsontext.AppendQuoted(nil, s)
+		text := rawjson.AppendQuoted(nil, s)
 		var scanner Scanner
 		if err := scanner.Scan(text); err != nil {
 			t.Fatalf("%q: %s: %v", s, text, err)

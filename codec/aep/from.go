@@ -3,7 +3,7 @@ package aep
 import (
 	"math"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Position is where a consumer resumes in one session (R165).
@@ -80,7 +80,7 @@ func parsePositions(raw []byte, limit int) ([]Position, bool, int, error) {
 		return nil, false, 0, ErrFromSyntax
 	}
 	entries := 0
-	for e := jsontext.ElementsOf(raw); e.Next(); {
+	for e := rawjson.ElementsOf(raw); e.Next(); {
 		entries++
 	}
 	if entries > limit {
@@ -88,7 +88,7 @@ func parsePositions(raw []byte, limit int) ([]Position, bool, int, error) {
 	}
 	pos := make([]Position, 0, entries)
 	places := make(map[string]int, entries)
-	for e := jsontext.ElementsOf(raw); e.Next(); {
+	for e := rawjson.ElementsOf(raw); e.Next(); {
 		p, ok := parsePosition(e.Value)
 		if !ok {
 			return nil, false, entries, ErrFromEntry
@@ -112,7 +112,7 @@ func parsePosition(raw []byte) (Position, bool) {
 		return Position{}, false
 	}
 	var session, epoch, seq []byte
-	for m := jsontext.MembersOf(raw); m.Next(); {
+	for m := rawjson.MembersOf(raw); m.Next(); {
 		switch {
 		case rawEqual(m.RawName, "session"):
 			session = m.Value

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 func TestParseFrom(t *testing.T) {
@@ -143,7 +143,7 @@ func FuzzParseFrom(f *testing.F) {
 				text = append(text, ',')
 			}
 			text = append(text, `{"session":`...)
-			text = jsontext.AppendQuoted(text, p.Session)
+			text = rawjson.AppendQuoted(text, p.Session)
 			text = fmt.Appendf(text, `,"epoch":%d,"seq":%d}`, p.Epoch, p.Seq)
 		}
 		if all || raw == nil {

@@ -1,6 +1,6 @@
 package aep
 
-import "github.com/sluice-relay/sluice/codec/jsontext"
+import "github.com/sluice-relay/sluice/codec/rawjson"
 
 // IsObject reports whether the last scanned text is an object. It is false
 // after a scan that failed.
@@ -39,17 +39,17 @@ func (s *Scanner) stringMember(name string) ([]byte, bool) {
 	if !m.Value.Escaped {
 		return inner, true
 	}
-	s.decoded = jsontext.AppendUnescaped(s.decoded[:0], inner)
+	s.decoded = rawjson.AppendUnescaped(s.decoded[:0], inner)
 	return s.decoded, true
 }
 
 // find returns the last member whose decoded name is name, or nil.
-func (s *Scanner) find(name string) *jsontext.Member {
+func (s *Scanner) find(name string) *rawjson.Member {
 	for i := len(s.members) - 1; i >= 0; i-- {
 		m := &s.members[i]
 		raw := s.text[m.Name.Start:m.Name.End]
 		if m.Name.Escaped {
-			s.decoded = jsontext.AppendUnescaped(s.decoded[:0], raw)
+			s.decoded = rawjson.AppendUnescaped(s.decoded[:0], raw)
 			raw = s.decoded
 		}
 		if string(raw) == name {
@@ -59,7 +59,7 @@ func (s *Scanner) find(name string) *jsontext.Member {
 	return nil
 }
 
-func (s *Scanner) raw(m *jsontext.Member) []byte { return s.text[m.Value.Start:m.Value.End] }
+func (s *Scanner) raw(m *rawjson.Member) []byte { return s.text[m.Value.Start:m.Value.End] }
 
 // compact removes the insignificant white space of the scanned object (R194)
 // into scratch, and makes the scanner refer to that.
@@ -92,7 +92,7 @@ func (s *Scanner) compact() {
 func appendCompact(dst, p []byte) []byte {
 	for i := 0; i < len(p); {
 		if p[i] == '"' {
-			end := jsontext.StringEnd(p, i)
+			end := rawjson.StringEnd(p, i)
 			dst = append(dst, p[i:end]...)
 			i = end
 			continue
@@ -102,7 +102,7 @@ func appendCompact(dst, p []byte) []byte {
 			i++
 		}
 		dst = append(dst, p[run:i]...)
-		i = jsontext.SkipSpace(p, i)
+		i = rawjson.SkipSpace(p, i)
 	}
 	return dst
 }

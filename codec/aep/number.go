@@ -5,7 +5,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Integer is an exact integer of any size, kept as decimal digits and a power
@@ -77,7 +77,7 @@ func parsePlain(raw []byte) (int64, bool) {
 	}
 	n := int64(0)
 	for _, c := range raw {
-		if !jsontext.IsDigit(c) {
+		if !rawjson.IsDigit(c) {
 			return 0, false
 		}
 		n = n*10 + int64(c-'0')

@@ -3,7 +3,7 @@ package aep
 import (
 	"bytes"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Owner returns the attribute [AttrOwner], or "" unless it is a string.
@@ -54,7 +54,7 @@ func (s *Scanner) withName(e *Event, attr, name string) *Event {
 	if name != "" {
 		text = append(text[:len(text)-1], `,"`...)
 		text = append(append(text, attr...), `":`...)
-		text = append(jsontext.AppendQuoted(text, name), '}')
+		text = append(rawjson.AppendQuoted(text, name), '}')
 	}
 	return s.rescan(text)
 }
@@ -74,7 +74,7 @@ func (s *Scanner) rescan(text []byte) (e *Event) {
 // withoutMember removes a member and one comma from an object that has other members too.
 func withoutMember(object []byte, name string) []byte {
 	end := 0 // of the previous member
-	for m := jsontext.MembersOf(object); m.Next(); end = m.End {
+	for m := rawjson.MembersOf(object); m.Next(); end = m.End {
 		switch {
 		case !rawEqual(m.RawName, name):
 		case end > 0:

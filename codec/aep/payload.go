@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // TypeUsage is the type of an event that only reports usage, in the members that
@@ -28,7 +28,7 @@ func (e *Event) Usage() (u Usage) {
 	if !bytes.Contains(data, []byte("_tokens")) && !bytes.Contains(data, []byte("currency")) {
 		return u
 	}
-	for m := jsontext.MembersOf(data); m.Next(); {
+	for m := rawjson.MembersOf(data); m.Next(); {
 		switch string(m.Name()) {
 		case "gen_ai.usage.input_tokens":
 			u.InputTokens = tokenCount(m.Value)
@@ -91,7 +91,7 @@ func (e *Event) AnswersByControl() bool {
 		return e.hasData
 	}
 	isEmpty := true
-	for ways := jsontext.ElementsOf(via); ways.Next(); {
+	for ways := rawjson.ElementsOf(via); ways.Next(); {
 		if viewedString(ways.Value) == "control" {
 			return true
 		}
@@ -122,7 +122,7 @@ func firstMember(raw []byte, name string) []byte {
 	if kindOf(raw) != '{' {
 		return nil
 	}
-	for m := jsontext.MembersOf(raw); m.Next(); {
+	for m := rawjson.MembersOf(raw); m.Next(); {
 		if rawEqual(m.RawName, name) {
 			return m.Value
 		}

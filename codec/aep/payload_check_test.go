@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // fieldsFile is capture-fields.json, read for the checks below without the
@@ -62,7 +62,7 @@ func checkPayload(t testing.TB, e *Event, typ string, path *string, raw []byte) 
 	}
 	switch raw[0] {
 	case '{':
-		for m := jsontext.MembersOf(raw); m.Next(); {
+		for m := rawjson.MembersOf(raw); m.Next(); {
 			child := decodeString(m.RawName)
 			if path != nil {
 				child = *path + "." + child
@@ -75,7 +75,7 @@ func checkPayload(t testing.TB, e *Event, typ string, path *string, raw []byte) 
 		}
 	case '[':
 		child := *path + "[]"
-		for el := jsontext.ElementsOf(raw); el.Next(); {
+		for el := rawjson.ElementsOf(raw); el.Next(); {
 			checkField(t, e, fields, child, el.Value)
 			checkPayload(t, e, typ, &child, el.Value)
 		}
@@ -94,7 +94,7 @@ func checkField(t testing.TB, e *Event, fields map[string]string, path string, r
 			t.Errorf("R249: prompt %q", got)
 		}
 	case "numbers-and-booleans":
-		for m := jsontext.MembersOf(raw); m.Next(); {
+		for m := rawjson.MembersOf(raw); m.Next(); {
 			if strings.IndexByte(`"{[n`, m.Value[0]) >= 0 {
 				t.Errorf("R251: %s", raw)
 			}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 const (
@@ -25,9 +25,9 @@ type Scanner struct {
 	text       []byte
 	start, end int
 	object     bool
-	members    []jsontext.Member
+	members    []rawjson.Member
 
-	json jsontext.Scanner
+	json rawjson.Scanner
 
 	// Scratch of Type, and of Event (see envelope.go).
 	decoded []byte
@@ -57,8 +57,8 @@ func (e *SyntaxError) Error() string {
 func (s *Scanner) Scan(text []byte) error {
 	s.reset()
 	i := -1
-	if len(text) > jsontext.MaxTextBytes {
-		s.json.Fail(0, fmt.Sprintf("text is longer than %d bytes (fixed limit)", jsontext.MaxTextBytes))
+	if len(text) > rawjson.MaxTextBytes {
+		s.json.Fail(0, fmt.Sprintf("text is longer than %d bytes (fixed limit)", rawjson.MaxTextBytes))
 	} else {
 		s.text = text
 		i = s.scanText()
@@ -68,7 +68,7 @@ func (s *Scanner) Scan(text []byte) error {
 		s.object = false
 		s.text = nil
 		s.json.Reset(nil, maxDepth, tooDeep)
-		return &SyntaxError{Offset: s.json.Offset, Reason: cmp.Or(jsontext.EncodingFault(text), s.json.Reason)}
+		return &SyntaxError{Offset: s.json.Offset, Reason: cmp.Or(rawjson.EncodingFault(text), s.json.Reason)}
 	}
 	return nil
 }
@@ -91,14 +91,14 @@ func (s *Scanner) reset() {
 func (s *Scanner) scanText() int {
 	b := s.text
 	s.json.Reset(b, maxDepth, tooDeep)
-	i := jsontext.SkipSpace(b, 0)
+	i := rawjson.SkipSpace(b, 0)
 	s.start = i
 	if i == len(b) {
 		return s.json.Fail(i, "empty text")
 	}
 	if b[i] == '{' {
 		s.object = true
-		i = s.json.Object(i, func(m jsontext.Member) { s.members = append(s.members, m) })
+		i = s.json.Object(i, func(m rawjson.Member) { s.members = append(s.members, m) })
 	} else {
 		i = s.json.Value(i, 0)
 	}
@@ -106,7 +106,7 @@ func (s *Scanner) scanText() int {
 		return -1
 	}
 	s.end = i
-	if i = jsontext.SkipSpace(b, i); i < len(b) {
+	if i = rawjson.SkipSpace(b, i); i < len(b) {
 		return s.json.Fail(i, "unexpected text after the value")
 	}
 	return i

@@ -8,13 +8,13 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // TestScanTooLong: offsets stay in 32 bits. The text is never touched, so it
 // is mapped without memory behind it.
 func TestScanTooLong(t *testing.T) {
-	text, err := syscall.Mmap(-1, 0, jsontext.MaxTextBytes+1, syscall.PROT_READ,
+	text, err := syscall.Mmap(-1, 0, rawjson.MaxTextBytes+1, syscall.PROT_READ,
 		syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
 		t.Skipf("no address space: %v", err)

@@ -3,7 +3,7 @@ package aep
 import (
 	"bytes"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // The functions in this file take whole JSON values that a Scanner has
@@ -13,7 +13,7 @@ import (
 type memberRun struct{ from, to int }
 
 // keep adds the current member of m to the run.
-func (p *memberRun) keep(m *jsontext.Members) {
+func (p *memberRun) keep(m *rawjson.Members) {
 	if p.to == 0 {
 		p.from = m.Start
 	}
@@ -41,7 +41,7 @@ func memberOf(raw []byte, name string) []byte {
 		return nil
 	}
 	var value []byte
-	for m := jsontext.MembersOf(raw); m.Next(); {
+	for m := rawjson.MembersOf(raw); m.Next(); {
 		if rawEqual(m.RawName, name) {
 			value = m.Value
 		}
@@ -59,7 +59,7 @@ func kindOf(raw []byte) byte {
 }
 
 func isNumber(raw []byte) bool {
-	return kindOf(raw) == '-' || jsontext.IsDigit(kindOf(raw))
+	return kindOf(raw) == '-' || rawjson.IsDigit(kindOf(raw))
 }
 
 func isNull(raw []byte) bool { return kindOf(raw) == 'n' }
@@ -87,7 +87,7 @@ func rawEqual(raw []byte, s string) bool {
 		return string(body) == s
 	}
 	var scratch [64]byte
-	return string(jsontext.AppendUnescaped(scratch[:0], body)) == s
+	return string(rawjson.AppendUnescaped(scratch[:0], body)) == s
 }
 
 // decodeString returns the decoded form of a raw string, as a copy.
@@ -96,5 +96,5 @@ func decodeString(raw []byte) string {
 	if bytes.IndexByte(body, '\\') < 0 {
 		return string(body)
 	}
-	return string(jsontext.AppendUnescaped(nil, body))
+	return string(rawjson.AppendUnescaped(nil, body))
 }

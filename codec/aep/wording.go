@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // maxRespelledBytes is the size up to which WordingOf sees through another spelling.
@@ -50,7 +50,7 @@ func appendWithoutWay(dst, data []byte) []byte {
 	}
 	dst = append(dst, '{')
 	separator := ""
-	for m := jsontext.MembersOf(data); m.Next(); {
+	for m := rawjson.MembersOf(data); m.Next(); {
 		if rawEqual(m.RawName, "respond_via") || rawEqual(m.RawName, "expires_at") {
 			continue
 		}

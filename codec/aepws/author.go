@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // sourcePrefix begins the relay's own source (section 5).
@@ -23,7 +23,7 @@ type Author struct {
 // NewAuthor returns an author whose source is relay:<name>.
 func NewAuthor(name string, ids *IDs) *Author {
 	source := sourcePrefix + name
-	return &Author{ids: ids, source: source, quoted: jsontext.AppendQuoted(nil, source)}
+	return &Author{ids: ids, source: source, quoted: rawjson.AppendQuoted(nil, source)}
 }
 
 // Source returns the relay's own source, which no publisher may use (B64).
@@ -76,7 +76,7 @@ func appendOptional(dst []byte, name, value string) []byte {
 	if value == "" {
 		return dst
 	}
-	return jsontext.AppendQuoted(append(dst, name...), value)
+	return rawjson.AppendQuoted(append(dst, name...), value)
 }
 
 // appendNullable appends a member, with null for the empty string.
@@ -85,7 +85,7 @@ func appendNullable(dst []byte, name, value string) []byte {
 	if value == "" {
 		return append(dst, "null"...)
 	}
-	return jsontext.AppendQuoted(dst, value)
+	return rawjson.AppendQuoted(dst, value)
 }
 
 func appendNumber(dst []byte, name string, n int64) []byte {
@@ -124,7 +124,7 @@ func (f *Fault) Answer() Error { return Error{Code: f.Code, Message: f.Text, Rea
 func (x *Error) append(dst []byte, supported string) []byte {
 	dst = append(dst, `{"code":"`...)
 	dst = append(dst, x.Code.String()...)
-	dst = jsontext.AppendQuoted(append(dst, `","message":`...), x.Message)
+	dst = rawjson.AppendQuoted(append(dst, `","message":`...), x.Message)
 	dst = strconv.AppendBool(append(dst, `,"retryable":`...), x.Code.Retryable())
 	if x.Code != UnsupportedVersion && x.Reason == "" && x.State == "" && x.LastCursor == "" {
 		return append(dst, '}')

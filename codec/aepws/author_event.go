@@ -3,14 +3,14 @@ package aepws
 import (
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // AppendAcknowledged appends event.acknowledged, which gives a publisher its
 // event's id and sequence number (B55).
 func (a *Author) AppendAcknowledged(dst []byte, h Head, eventID string, sequence int64) []byte {
 	dst = a.begin(dst, &h, KindEventAcknowledged)
-	dst = jsontext.AppendQuoted(append(dst, `{"acknowledged_event_id":`...), eventID)
+	dst = rawjson.AppendQuoted(append(dst, `{"acknowledged_event_id":`...), eventID)
 	dst = appendQuotedCursor(append(dst, `,"cursor":`...), eventID, sequence)
 	return append(dst, '}', '}')
 }
@@ -24,13 +24,13 @@ func (a *Author) AppendRejected(dst []byte, h Head, id []byte, x Error, faults [
 	dst = x.append(append(dst, `,"error":`...), Version)
 	dst = append(dst, `,"errors":[`...)
 	if len(faults) == 0 {
-		dst = jsontext.AppendQuoted(dst, x.Message)
+		dst = rawjson.AppendQuoted(dst, x.Message)
 	}
 	for i := range faults {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = jsontext.AppendQuoted(dst, faults[i].Text)
+		dst = rawjson.AppendQuoted(dst, faults[i].Text)
 	}
 	return append(dst, `]}}`...)
 }
@@ -48,9 +48,9 @@ func (a *Author) AppendFaults(dst []byte, sessionID string, now time.Time, e *En
 // is sent again; attempts count from 1, the first send (B58).
 func (a *Author) AppendRedelivered(dst []byte, h Head, eventID string, attempt int, subscriptionID string) []byte {
 	dst = a.begin(dst, &h, KindEventRedelivered)
-	dst = jsontext.AppendQuoted(append(dst, `{"original_event_id":`...), eventID)
+	dst = rawjson.AppendQuoted(append(dst, `{"original_event_id":`...), eventID)
 	dst = appendNumber(dst, `,"attempt":`, int64(attempt))
-	dst = jsontext.AppendQuoted(append(dst, `,"subscription_id":`...), subscriptionID)
+	dst = rawjson.AppendQuoted(append(dst, `,"subscription_id":`...), subscriptionID)
 	return append(dst, '}', '}')
 }
 
@@ -59,7 +59,7 @@ func (a *Author) AppendRedelivered(dst []byte, h Head, eventID string, attempt i
 // is empty and written as null.
 func (a *Author) AppendReplayed(dst []byte, h Head, subscriptionID, from, to string, events int64) []byte {
 	dst = a.begin(dst, &h, KindEventReplayed)
-	dst = jsontext.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
+	dst = rawjson.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
 	dst = appendNullable(dst, `,"from_cursor":`, from)
 	dst = appendNullable(dst, `,"to_cursor":`, to)
 	dst = appendNumber(dst, `,"events_replayed":`, events)
@@ -84,8 +84,8 @@ type DeadLetter struct {
 // the event.
 func (a *Author) AppendDeadLettered(dst []byte, h Head, d *DeadLetter) []byte {
 	dst = a.begin(dst, &h, KindEventDeadLettered)
-	dst = jsontext.AppendQuoted(append(dst, `{"original_event_id":`...), d.EventID)
-	dst = jsontext.AppendQuoted(append(dst, `,"subscription_id":`...), d.SubscriptionID)
+	dst = rawjson.AppendQuoted(append(dst, `{"original_event_id":`...), d.EventID)
+	dst = rawjson.AppendQuoted(append(dst, `,"subscription_id":`...), d.SubscriptionID)
 	dst = appendNullable(dst, `,"target":`, d.Target)
 	dst = appendNumber(dst, `,"attempts":`, int64(d.Attempts))
 	dst = appendNullableTime(dst, `,"last_attempt_at":`, d.LastAttemptAt)

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Capabilities holds the advertised values that vary by relay or aepws session
@@ -56,7 +56,7 @@ func (a *Author) AppendHeartbeat(dst []byte, h Head) []byte {
 func (a *Author) AppendClosed(dst []byte, h Head, reason string) []byte {
 	dst = a.begin(dst, &h, KindSessionClosed)
 	dst = appendNullable(dst, `{"session_id":`, h.SessionID)
-	dst = jsontext.AppendQuoted(append(dst, `,"reason":`...), reason)
+	dst = rawjson.AppendQuoted(append(dst, `,"reason":`...), reason)
 	return append(dst, '}', '}')
 }
 
@@ -90,7 +90,7 @@ func (r *Replay) append(dst []byte) []byte {
 // a cursor (B51).
 func (a *Author) AppendCreated(dst []byte, h Head, subscriptionID string, filter []byte, expiresAt time.Time, replay *Replay) []byte {
 	dst = a.begin(dst, &h, KindSubscriptionCreated)
-	dst = jsontext.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
+	dst = rawjson.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
 	dst = append(append(dst, `,"filter":`...), filter...)
 	dst = appendTime(append(dst, `,"created_at":`...), h.Now)
 	dst = appendNullableTime(dst, `,"expires_at":`, expiresAt)
@@ -112,7 +112,7 @@ func (a *Author) AppendSubscriptionRejected(dst []byte, h Head, filter []byte, x
 // AppendCancelled appends subscription.cancelled, the confirmation of B53.
 func (a *Author) AppendCancelled(dst []byte, h Head, subscriptionID string) []byte {
 	dst = a.begin(dst, &h, KindSubscriptionCancelled)
-	dst = jsontext.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
+	dst = rawjson.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
 	return append(dst, '}', '}')
 }
 
@@ -120,7 +120,7 @@ func (a *Author) AppendCancelled(dst []byte, h Head, subscriptionID string) []by
 // reached its expiry time (B54); otherwise it says why it ended early (B60).
 func (a *Author) AppendExpired(dst []byte, h Head, subscriptionID string, x *Error) []byte {
 	dst = a.begin(dst, &h, KindSubscriptionExpired)
-	dst = jsontext.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
+	dst = rawjson.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
 	if x != nil {
 		dst = x.append(append(dst, `,"error":`...), Version)
 	}

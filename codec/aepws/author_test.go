@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/written.txt")
@@ -238,7 +238,7 @@ func TestQuoted(t *testing.T) {
 	}
 	for _, s := range []string{"", "plain", "é😀\u2028", string(all), "\xed\xa0\x80", "x\xff"} {
 		var got string
-		if err := json.Unmarshal(jsontext.AppendQuoted(nil, s), &got); err != nil || !slices.Equal([]rune(got), []rune(s)) {
+		if err := json.Unmarshal(rawjson.AppendQuoted(nil, s), &got); err != nil || !slices.Equal([]rune(got), []rune(s)) {
 			t.Errorf("%q: %q, %v", s, got, err)
 		}
 	}

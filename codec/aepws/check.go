@@ -3,7 +3,7 @@ package aepws
 import (
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // envelope checks the members that the scan noted (B17 to B24) and fills e.
@@ -205,7 +205,7 @@ func (s *Scanner) delivery(e *Envelope) {
 		return
 	}
 	bad := false
-	for m := jsontext.MembersOf(raw); m.Next(); {
+	for m := rawjson.MembersOf(raw); m.Next(); {
 		switch string(s.unescaped(m.Name())) {
 		case "mode":
 			name, _ := s.content(m.Value)
@@ -230,7 +230,7 @@ func (s *Scanner) authorization(e *Envelope) {
 		e.fault(InvalidEnvelope, objectReasons[fieldAuthorization])
 		return
 	}
-	for m := jsontext.MembersOf(raw); m.Next(); {
+	for m := rawjson.MembersOf(raw); m.Next(); {
 		switch string(s.unescaped(m.Name())) {
 		case "scheme":
 			e.Scheme, _ = s.content(m.Value)

@@ -5,7 +5,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // The requests in this file are read from the payload of an admitted control
@@ -39,7 +39,7 @@ func (s *Scanner) ReadOpen(e *Envelope, r *OpenRequest) *Fault {
 	if bytes.EqualFold(e.Scheme, []byte("bearer")) {
 		r.Token = e.Token
 	}
-	for m := jsontext.MembersOf(e.Payload); m.Next(); {
+	for m := rawjson.MembersOf(e.Payload); m.Next(); {
 		switch string(s.unescaped(m.Name())) {
 		case "session_id":
 			if m.Value[0] == 'n' {
@@ -71,7 +71,7 @@ func (s *Scanner) heartbeat(capabilities []byte, r *OpenRequest) {
 		return
 	}
 	raw := s.find(capabilities, "heartbeat_interval_ms")
-	if raw == nil || (raw[0] != '-' && !jsontext.IsDigit(raw[0])) {
+	if raw == nil || (raw[0] != '-' && !rawjson.IsDigit(raw[0])) {
 		return
 	}
 	// Out of range gives an infinity, which is clamped like any number.
@@ -96,7 +96,7 @@ type AckRequest struct {
 // is optional and the id identifies the event. It does not allocate.
 func (s *Scanner) ReadAck(e *Envelope, r *AckRequest) *Fault {
 	*r = AckRequest{}
-	for m := jsontext.MembersOf(e.Payload); m.Next(); {
+	for m := rawjson.MembersOf(e.Payload); m.Next(); {
 		switch string(s.unescaped(m.Name())) {
 		case "acknowledged_event_id":
 			r.EventID, _ = s.content(m.Value)
@@ -134,7 +134,7 @@ type RejectRequest struct {
 // a rejection could start an endless exchange (B26).
 func (s *Scanner) ReadReject(e *Envelope, r *RejectRequest) {
 	*r = RejectRequest{}
-	for m := jsontext.MembersOf(e.Payload); m.Next(); {
+	for m := rawjson.MembersOf(e.Payload); m.Next(); {
 		switch string(s.unescaped(m.Name())) {
 		case "acknowledged_event_id":
 			r.EventID, _ = s.content(m.Value)

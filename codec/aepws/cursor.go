@@ -6,7 +6,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // maxSequenceDigits is the longest number in a cursor (B51).
@@ -29,7 +29,7 @@ func ParseCursor(text []byte) (id []byte, sequence int64, err error) {
 	}
 	n := uint64(0) // 19 digits fit
 	for _, c := range digits {
-		if !jsontext.IsDigit(c) {
+		if !rawjson.IsDigit(c) {
 			return nil, 0, ErrCursor
 		}
 		n = n*10 + uint64(c-'0')
@@ -46,7 +46,7 @@ func AppendCursor(dst []byte, id string, sequence int64) []byte {
 
 // appendQuotedCursor appends a cursor as a JSON string.
 func appendQuotedCursor(dst []byte, id string, sequence int64) []byte {
-	dst = jsontext.AppendQuoted(dst, id)
+	dst = rawjson.AppendQuoted(dst, id)
 	dst[len(dst)-1] = ':'
 	dst = strconv.AppendInt(dst, sequence, 10)
 	return append(dst, '"')

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/internal/strlist"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // MaxFilterValues bounds the values of one filter member
@@ -160,7 +160,7 @@ func (f *Filter) compile(types []string) {
 // appendCanonical appends the filter as an object. The tenant's member is
 // always there.
 func (f *Filter) appendCanonical(dst []byte) []byte {
-	dst = jsontext.AppendQuoted(append(dst, `{"tenant_id":`...), f.tenant)
+	dst = rawjson.AppendQuoted(append(dst, `{"tenant_id":`...), f.tenant)
 	for i := range f.members {
 		m := &f.members[i]
 		dst = append(dst, `,"`...)
@@ -186,7 +186,7 @@ func appendTexts(dst []byte, texts []string) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = jsontext.AppendQuoted(dst, s)
+		dst = rawjson.AppendQuoted(dst, s)
 	}
 	return append(dst, ']')
 }

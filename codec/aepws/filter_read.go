@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // FilterRequest is the payload of subscription.requested (B47). The zero value
@@ -39,7 +39,7 @@ const maxExtraCount = 64
 func (s *Scanner) ReadFilter(e *Envelope, tenant string, now time.Time, r *FilterRequest) *Fault {
 	*r = FilterRequest{Raw: e.Payload}
 	reader := filterReader{s: s, r: r, f: &Filter{tenant: tenant}, now: now}
-	for m := jsontext.MembersOf(e.Payload); m.Next(); {
+	for m := rawjson.MembersOf(e.Payload); m.Next(); {
 		if fault := reader.member(s.unescaped(m.Name()), m.Value); fault != nil {
 			return fault
 		}
@@ -91,7 +91,7 @@ func (x *filterReader) besidePayload(e *Envelope) *Fault {
 	if !x.r.HasCursor { // a null in the payload does not hide a cursor beside it
 		x.seen &^= 1 << seenCursor
 	}
-	for m := jsontext.MembersOf(e.text[e.start:]); m.Next(); {
+	for m := rawjson.MembersOf(e.text[e.start:]); m.Next(); {
 		name := x.s.unescaped(m.Name())
 		var fault *Fault
 		switch bit, ok := envelopeFilterMembers[string(name)]; {
@@ -185,7 +185,7 @@ func (x *filterReader) values(name string, raw []byte) ([]string, *Fault) {
 		return []string{v}, fault
 	}
 	var values []string
-	for e := jsontext.ElementsOf(raw); e.Next(); {
+	for e := rawjson.ElementsOf(raw); e.Next(); {
 		if len(values) == MaxFilterValues {
 			return nil, refuse(name + " has more than 64 values (fixed limit)")
 		}

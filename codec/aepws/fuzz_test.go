@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // FuzzScan: Scan takes what encoding/json takes as one object of at most 64
@@ -189,7 +189,7 @@ func canonicalTypes(t *testing.T, f *Filter) []string {
 		t.Fatalf("AEPWSCODEC-5: %s: %v", f.Canonical(), err)
 	}
 	for i, typ := range c.Types {
-		quoted := jsontext.AppendQuoted(nil, typ)
+		quoted := rawjson.AppendQuoted(nil, typ)
 		c.Types[i] = string(quoted[1 : len(quoted)-1])
 	}
 	return c.Types

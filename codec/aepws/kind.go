@@ -1,6 +1,6 @@
 package aepws
 
-import "github.com/sluice-relay/sluice/codec/jsontext"
+import "github.com/sluice-relay/sluice/codec/rawjson"
 
 import "strings"
 
@@ -121,7 +121,7 @@ func ValidType[T string | []byte](typ T) bool {
 			return false
 		case c == '.':
 			segments, first = segments+1, true
-		case !jsontext.IsDigit(c) && c != '_':
+		case !rawjson.IsDigit(c) && c != '_':
 			return false
 		}
 	}

@@ -1,6 +1,6 @@
 package aepws
 
-import "github.com/sluice-relay/sluice/codec/jsontext"
+import "github.com/sluice-relay/sluice/codec/rawjson"
 
 import "time"
 
@@ -16,7 +16,7 @@ func parseTime(p []byte) (t time.Time, ok bool) {
 	for i := range date {
 		c := p[i]
 		switch want := date[i]; {
-		case want == '0' && !jsontext.IsDigit(c), want == 'T' && c|0x20 != 't',
+		case want == '0' && !rawjson.IsDigit(c), want == 'T' && c|0x20 != 't',
 			(want == '-' || want == ':') && c != want:
 			return t, false
 		}
@@ -49,7 +49,7 @@ func fraction(p []byte) (nanos int, rest []byte, ok bool) {
 	if p[0] != '.' {
 		return 0, p, true
 	}
-	end := jsontext.DigitsEnd(p, 1)
+	end := rawjson.DigitsEnd(p, 1)
 	for i := 1; i < 10; i++ {
 		nanos *= 10
 		if i < end {
@@ -68,7 +68,7 @@ func zone(p []byte) (offset time.Duration, ok bool) {
 		return 0, false
 	}
 	hasSign := p[0] == '+' || p[0] == '-'
-	hasDigits := jsontext.IsDigit(p[1]) && jsontext.IsDigit(p[2]) && jsontext.IsDigit(p[4]) && jsontext.IsDigit(p[5])
+	hasDigits := rawjson.IsDigit(p[1]) && rawjson.IsDigit(p[2]) && rawjson.IsDigit(p[4]) && rawjson.IsDigit(p[5])
 	if !hasSign || p[3] != ':' || !hasDigits {
 		return 0, false
 	}

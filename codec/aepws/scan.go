@@ -3,7 +3,7 @@ package aepws
 import (
 	"bytes"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 const (
@@ -21,10 +21,10 @@ type Scanner struct {
 	Types *Registry
 
 	text   []byte
-	json   jsontext.Scanner
+	json   rawjson.Scanner
 	fields [fieldCount]span
-	names  jsontext.NameSet // unknown top-level names
-	twice  []Fault          // members that occur twice
+	names  rawjson.NameSet // unknown top-level names
+	twice  []Fault         // members that occur twice
 
 	// The end of the value before the delivery member, and the start of the name
 	// after it. Each is 0 if there is none.
@@ -45,7 +45,7 @@ func (s *Scanner) Scan(text []byte, e *Envelope) error {
 	*e = Envelope{Faults: e.Faults[:0]}
 	s.reset(text)
 	start := -1
-	if len(text) > jsontext.MaxTextBytes {
+	if len(text) > rawjson.MaxTextBytes {
 		s.json.Fail(0, "text is too long")
 	} else {
 		start = s.scanText()
@@ -77,7 +77,7 @@ func (s *Scanner) reset(text []byte) {
 // scanText scans the whole text and returns the offset of its object.
 func (s *Scanner) scanText() int {
 	b := s.text
-	start := jsontext.SkipSpace(b, 0)
+	start := rawjson.SkipSpace(b, 0)
 	if start == len(b) {
 		return s.json.Fail(start, "empty text")
 	}
@@ -88,14 +88,14 @@ func (s *Scanner) scanText() int {
 	if i < 0 {
 		return -1
 	}
-	if i = jsontext.SkipSpace(b, i); i < len(b) {
+	if i = rawjson.SkipSpace(b, i); i < len(b) {
 		return s.json.Fail(i, "unexpected text after the object")
 	}
 	return start
 }
 
 // record notes the position of a top-level member.
-func (s *Scanner) record(m jsontext.Member) {
+func (s *Scanner) record(m rawjson.Member) {
 	if s.lastEnd != 0 && s.lastEnd == int(s.fields[fieldDelivery].end) {
 		s.afterDelivery = int(m.Name.Start) - 1
 	}
@@ -139,7 +139,7 @@ func (s *Scanner) unescaped(p []byte) []byte {
 		return p
 	}
 	start := len(s.decoded)
-	s.decoded = jsontext.AppendUnescaped(s.decoded, p)
+	s.decoded = rawjson.AppendUnescaped(s.decoded, p)
 	return s.decoded[start:len(s.decoded):len(s.decoded)]
 }
 
@@ -154,7 +154,7 @@ func (s *Scanner) content(raw []byte) (content []byte, ok bool) {
 
 // find returns the raw value of the last member with the given name, or nil.
 func (s *Scanner) find(object []byte, name string) (value []byte) {
-	for m := jsontext.MembersOf(object); m.Next(); {
+	for m := rawjson.MembersOf(object); m.Next(); {
 		if string(s.unescaped(m.Name())) == name {
 			value = m.Value
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // TestMessageFaults is B13 and B15: what is not one JSON object ends the
@@ -103,7 +103,7 @@ func TestManyMembers(t *testing.T) {
 		}
 	}
 	names, slots := s.names.Kept()
-	if cap(s.decoded) > keepBytes || names > jsontext.KeepNames || slots > 4*jsontext.KeepNames {
+	if cap(s.decoded) > keepBytes || names > rawjson.KeepNames || slots > 4*rawjson.KeepNames {
 		t.Errorf("scratch of %d bytes, %d names, %d slots stays", cap(s.decoded), names, slots)
 	}
 }

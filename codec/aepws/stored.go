@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strconv"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
@@ -79,7 +79,7 @@ func (d *Delivery) append(dst []byte) []byte {
 	dst = append(dst, `,"cursor":`...)
 	dst = appendQuotedCursor(dst, d.ID, d.Sequence)
 	dst = append(dst, `,"subscription_id":`...)
-	dst = jsontext.AppendQuoted(dst, d.SubscriptionID)
+	dst = rawjson.AppendQuoted(dst, d.SubscriptionID)
 	if d.Attempt > 1 {
 		dst = append(dst, `,"attempt":`...)
 		dst = strconv.AppendInt(dst, int64(d.Attempt), 10)
@@ -118,7 +118,7 @@ var ErrStored = errors.New("not the stored form of an event")
 // session (B46). The error is ErrStored.
 func (s *Scanner) ReadStored(stored []byte, tenant string) (Attributes, error) {
 	s.reset(stored)
-	if len(stored) > jsontext.MaxTextBytes || len(stored) == 0 || stored[0] != '{' {
+	if len(stored) > rawjson.MaxTextBytes || len(stored) == 0 || stored[0] != '{' {
 		return Attributes{}, ErrStored
 	}
 	if !s.scanStored() || len(s.twice) > 0 {
@@ -143,7 +143,7 @@ func (s *Scanner) ReadStored(stored []byte, tenant string) (Attributes, error) {
 // scanStored scans the members of a stored form up to its open end.
 func (s *Scanner) scanStored() bool {
 	b := s.text
-	for i := jsontext.SkipSpace(b, 1); ; i = jsontext.SkipSpace(b, i+1) {
+	for i := rawjson.SkipSpace(b, 1); ; i = rawjson.SkipSpace(b, i+1) {
 		end, escaped := s.json.Name(i)
 		if end < 0 {
 			return false
@@ -162,7 +162,7 @@ func (s *Scanner) scanStored() bool {
 		if f != fieldOther {
 			s.fields[f] = span{uint32(value), uint32(i)}
 		}
-		if i = jsontext.SkipSpace(b, i); i >= len(b) || b[i] != ',' {
+		if i = rawjson.SkipSpace(b, i); i >= len(b) || b[i] != ',' {
 			return false
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"unsafe"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // AppendJSON appends exactly one value as compact JSON, with map keys in input
@@ -98,7 +98,7 @@ func appendJSONFloat(dst []byte, v float64) []byte {
 }
 
 // quoter also escapes DEL, which JSON does not require.
-var quoter = jsontext.NewQuoter("\n\r\t", "\x7f")
+var quoter = rawjson.NewQuoter("\n\r\t", "\x7f")
 
 func appendQuoted(dst, text []byte) []byte {
 	return quoter.Append(dst, unsafe.String(unsafe.SliceData(text), len(text)))

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Event is an AEP event at capture level metadata that has no position yet.
@@ -72,7 +72,7 @@ func (o object) text(name, value string) object {
 	if value == "" {
 		return o
 	}
-	return jsontext.AppendQuoted(o.name(name), value)
+	return rawjson.AppendQuoted(o.name(name), value)
 }
 
 // count adds a member unless it is negative.

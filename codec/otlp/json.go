@@ -12,7 +12,7 @@ import (
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 var (
@@ -106,7 +106,7 @@ func jsonScopeName(list []byte) []byte {
 // returns nil if the member is absent or null, or if raw is no object.
 func member(raw []byte, name string) []byte {
 	if len(raw) > 0 && raw[0] == '{' {
-		for members := jsontext.LongMembersOf(raw); members.Next(); {
+		for members := rawjson.LongMembersOf(raw); members.Next(); {
 			if members.Value[0] != 'n' && string(unquoted(members.RawName)) == name {
 				return members.Value
 			}
@@ -116,13 +116,13 @@ func member(raw []byte, name string) []byte {
 }
 
 func validateJSON(body []byte) error {
-	if len(body) > jsontext.MaxTextBytes {
+	if len(body) > rawjson.MaxTextBytes {
 		return errors.New("more than 1 GiB (fixed limit)")
 	}
-	var s jsontext.Scanner
+	var s rawjson.Scanner
 	s.Reset(body, maxDepth, tooDeep)
-	end := s.Value(jsontext.SkipSpace(body, 0), 0)
-	if end >= 0 && jsontext.SkipSpace(body, end) < len(body) {
+	end := s.Value(rawjson.SkipSpace(body, 0), 0)
+	if end >= 0 && rawjson.SkipSpace(body, end) < len(body) {
 		end = s.Fail(end, "text after the object")
 	}
 	if end < 0 {
@@ -269,8 +269,8 @@ func decodeID(raw []byte) ([]byte, error) {
 // decodeInteger reads a number, with or without quotes.
 func decodeInteger(raw []byte) (int64, error) {
 	text := unquoted(raw)
-	if len(text) > 0 && (text[0] == '-' || jsontext.IsDigit(text[0])) {
-		if end, ok := jsontext.NumberEnd(text, 0); ok && end == len(text) {
+	if len(text) > 0 && (text[0] == '-' || rawjson.IsDigit(text[0])) {
+		if end, ok := rawjson.NumberEnd(text, 0); ok && end == len(text) {
 			if integer, ok := aep.ParseInteger(text); ok {
 				if n, ok := integer.Int64(); ok {
 					return n, nil
@@ -295,7 +295,7 @@ func unquoted(raw []byte) []byte {
 		return raw
 	}
 	if raw = raw[1 : len(raw)-1]; bytes.IndexByte(raw, '\\') >= 0 {
-		return jsontext.AppendUnescaped(make([]byte, 0, len(raw)), raw)
+		return rawjson.AppendUnescaped(make([]byte, 0, len(raw)), raw)
 	}
 	return raw
 }
@@ -305,7 +305,7 @@ func eachMember(raw []byte, visit func(name, value []byte) error) error {
 	if raw[0] != '{' {
 		return errObject
 	}
-	for members := jsontext.LongMembersOf(raw); members.Next(); {
+	for members := rawjson.LongMembersOf(raw); members.Next(); {
 		if members.Value[0] != 'n' {
 			if err := visit(unquoted(members.RawName), members.Value); err != nil {
 				return err
@@ -323,7 +323,7 @@ func eachElement(raw []byte, visit func([]byte) error) error {
 	if raw[0] != '[' {
 		return errArray
 	}
-	for elements := jsontext.LongElementsOf(raw); elements.Next(); {
+	for elements := rawjson.LongElementsOf(raw); elements.Next(); {
 		if err := visit(elements.Value); err != nil {
 			return err
 		}

@@ -3,7 +3,7 @@ package synccrypt
 import (
 	"fmt"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // maxDepth is the nesting limit, the same as the relay's.
@@ -25,4 +25,4 @@ func Canonical(dst, src []byte) ([]byte, error) {
 }
 
 // quoter escapes strings as JSON.stringify does.
-var quoter = jsontext.NewQuoter("\b\f\n\r\t", "")
+var quoter = rawjson.NewQuoter("\b\f\n\r\t", "")

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 const (
@@ -52,14 +52,14 @@ func ParseHLC(s string) (HLC, error) {
 	}
 	h := HLC{Device: s[clockHead:]}
 	for i := range 13 {
-		if !jsontext.IsDigit(s[i]) {
+		if !rawjson.IsDigit(s[i]) {
 			return HLC{}, fmt.Errorf("synccrypt: clock: %w: the time is not 13 digits", ErrClock)
 		}
 		h.Millis = h.Millis*10 + int64(s[i]-'0')
 	}
 	for _, c := range []byte(s[14:18]) {
 		switch {
-		case jsontext.IsDigit(c):
+		case rawjson.IsDigit(c):
 			c -= '0'
 		case c-'a' < 6:
 			c -= 'a' - 10

@@ -4,7 +4,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 const (
@@ -20,7 +20,7 @@ func ValidTable(s string) bool {
 		return false
 	}
 	for i := range len(s) {
-		if c := s[i]; !isLower(c|0x20) && !jsontext.IsDigit(c) && c != '_' && c != '.' && c != '-' {
+		if c := s[i]; !isLower(c|0x20) && !rawjson.IsDigit(c) && c != '_' && c != '.' && c != '-' {
 			return false
 		}
 	}
@@ -48,7 +48,7 @@ func ValidDeviceID(s string) bool {
 		return false
 	}
 	for i := range len(s) {
-		if c := s[i]; !isLower(c) && !jsontext.IsDigit(c) && c != '-' {
+		if c := s[i]; !isLower(c) && !rawjson.IsDigit(c) && c != '-' {
 			return false
 		}
 	}

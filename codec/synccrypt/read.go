@@ -7,7 +7,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/sluice-relay/sluice/codec/internal/canon"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // The functions in this file read the output of Canonical, so they do not check
@@ -16,7 +16,7 @@ import (
 // eachMember calls visit for the members of an object, in order: the name's
 // canonical spelling without quotes, and the value. It stops at an error.
 func eachMember(p []byte, visit func(name, value []byte) error) error {
-	for m := jsontext.MembersOf(p); m.Next(); {
+	for m := rawjson.MembersOf(p); m.Next(); {
 		if err := visit(m.Name(), m.Value); err != nil {
 			return err
 		}
@@ -26,7 +26,7 @@ func eachMember(p []byte, visit func(name, value []byte) error) error {
 
 // eachElement calls visit for the elements of an array, in order.
 func eachElement(p []byte, visit func(value []byte) error) error {
-	for e := jsontext.ElementsOf(p); e.Next(); {
+	for e := rawjson.ElementsOf(p); e.Next(); {
 		if err := visit(e.Value); err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func text(value []byte) (s string, ok bool) {
 	for rest := inner; ; {
 		at := bytes.IndexByte(rest, '\\')
 		if at < 0 {
-			return string(jsontext.AppendUnescaped(nil, inner)), true
+			return string(rawjson.AppendUnescaped(nil, inner)), true
 		}
 		r, size := canon.UnitAt(rest[at:])
 		if utf16.IsSurrogate(r) {
@@ -61,7 +61,7 @@ func text(value []byte) (s string, ok bool) {
 // represents exactly.
 func integer(value []byte) (int64, bool) {
 	const maxSafe = 1<<53 - 1
-	if !jsontext.IsDigit(value[0]) || len(value) > 16 {
+	if !rawjson.IsDigit(value[0]) || len(value) > 16 {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(string(value), 10, 64)
@@ -73,7 +73,7 @@ func isOne(value []byte) bool {
 	if string(value) == "1" {
 		return true
 	}
-	if !jsontext.IsDigit(value[0]) {
+	if !rawjson.IsDigit(value[0]) {
 		return false
 	}
 	n, err := strconv.ParseFloat(string(value), 64)

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/sluice-relay/sluice/codec/internal/canon"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // keepBytes is the largest buffer retained between calls.
@@ -14,7 +14,7 @@ const keepBytes = 64 << 10
 // scratch is the memory of one call. Nothing that is returned shares it.
 type scratch struct {
 	canon canon.Writer
-	names jsontext.NameSet
+	names rawjson.NameSet
 	text  []byte // canonical spellings, plain text
 	aad   []byte
 	bytes []byte // a decoded or sealed body

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // MaxEnvelopeBytes is the relay's default MAX_EVENT_BYTES.
@@ -221,5 +221,5 @@ func unquote(spelled string) string {
 	if strings.IndexByte(inner, '\\') < 0 {
 		return inner
 	}
-	return string(jsontext.AppendUnescaped(nil, []byte(inner)))
+	return string(rawjson.AppendUnescaped(nil, []byte(inner)))
 }

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // RoomHeader says how many more bytes an owner may store, at least (R4436).
@@ -153,4 +153,4 @@ func appendPercent(dst []byte, used, quota int64) []byte {
 }
 
 // quoter writes every control character as \u00XX.
-var quoter = jsontext.NewQuoter("", "")
+var quoter = rawjson.NewQuoter("", "")

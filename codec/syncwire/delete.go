@@ -3,7 +3,7 @@ package syncwire
 import (
 	"fmt"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Limits of POST /v1/blobs/delete (S53).
@@ -23,7 +23,7 @@ func DecodeDeleteBlobs(body []byte) (owner string, hashes []string, err error) {
 	if fault != nil {
 		return fields.owner, nil, fault
 	}
-	for e := jsontext.ElementsOf(fields.list); e.Next(); {
+	for e := rawjson.ElementsOf(fields.list); e.Next(); {
 		if len(hashes) == MaxDeleteHashes {
 			return fields.owner, nil, &Error{Code: BodyTooLarge, Index: -1, Reason: fmt.Sprintf(
 				"the request names more than %d chunks (fixed limit)", MaxDeleteHashes)}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/sluice-relay/sluice/codec/internal/strlist"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Envelope is one checked envelope of a push (S18). Its slices are borrowed
@@ -79,7 +79,7 @@ func fieldOf(name []byte) field {
 
 // checker holds the scratch for validating envelopes.
 type checker struct {
-	others  jsontext.NameSet
+	others  rawjson.NameSet
 	decoded []byte
 	owner   []byte // ownerId of the envelope checked last, decoded
 }
@@ -101,7 +101,7 @@ func (c *checker) check(e *Envelope) (reason string) {
 	c.others.Clear()
 	c.decoded = c.decoded[:0]
 	seen := uint(0)
-	for m := jsontext.MembersOf(e.Stored); m.Next(); {
+	for m := rawjson.MembersOf(e.Stored); m.Next(); {
 		var name []byte
 		name, c.decoded = decoded(m.Name(), c.decoded)
 		f := fieldOf(name)
@@ -238,6 +238,6 @@ func decoded(inner, scratch []byte) (content, grown []byte) {
 		return inner, scratch
 	}
 	start := len(scratch)
-	grown = jsontext.AppendUnescapedWTF8(scratch, inner)
+	grown = rawjson.AppendUnescapedWTF8(scratch, inner)
 	return grown[start:], grown
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // TestHeldFault is S16 where the owner comes last: the first fault is kept, the
@@ -64,7 +64,7 @@ func TestResetForgets(t *testing.T) {
 	d.Reset(wide, new(recorder))
 	c := &d.checker
 	held, slots := c.others.Kept()
-	if cap(d.lex.kept) > keepBytes || cap(c.decoded) > keepBytes || held > jsontext.KeepNames || slots > 4*jsontext.KeepNames {
+	if cap(d.lex.kept) > keepBytes || cap(c.decoded) > keepBytes || held > rawjson.KeepNames || slots > 4*rawjson.KeepNames {
 		t.Errorf("kept %d, %d, %d, %d", cap(d.lex.kept), cap(c.decoded), held, slots)
 	}
 }

@@ -3,7 +3,7 @@ package syncwire
 import (
 	"fmt"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // maxDepth is the deepest nesting of objects and arrays in a body. Envelopes
@@ -53,7 +53,7 @@ const (
 )
 
 // lexer validates one JSON text (RFC 8259, UTF-8) incrementally, which
-// jsontext.Scanner cannot do. It stops at names and values nested at most watch
+// rawjson.Scanner cannot do. It stops at names and values nested at most watch
 // levels deep. On request it captures the input, without white space between
 // tokens. The zero value is at the start of a text and watches only the
 // outermost value.
@@ -98,7 +98,7 @@ func (x *lexer) run(p []byte, i int) (int, mark) {
 		var m mark
 		if x.state >= inString {
 			i, m = x.token(p, i)
-		} else if c := p[i]; jsontext.IsSpace(c) {
+		} else if c := p[i]; rawjson.IsSpace(c) {
 			i, m = x.space(p, i)
 		} else if m = x.punctuation(c); m != markFail {
 			i++
@@ -130,7 +130,7 @@ func (x *lexer) fail(reason string) mark {
 func (x *lexer) nameEncoding(c byte) {
 	switch {
 	case x.depth == 0 && c == 0xef:
-		x.reason = jsontext.ByteOrderMarkFault
+		x.reason = rawjson.ByteOrderMarkFault
 	case x.depth == 0 && c >= 0xfe, x.depth <= 1 && c == 0:
 		x.reason = "UTF-16 or binary data instead of UTF-8"
 	}
@@ -176,7 +176,7 @@ func (x *lexer) space(p []byte, i int) (int, mark) {
 	if x.capturing && !x.keep(p, i) {
 		return i, markOver
 	}
-	for i < len(p) && jsontext.IsSpace(p[i]) {
+	for i < len(p) && rawjson.IsSpace(p[i]) {
 		i++
 	}
 	x.from = i
@@ -248,7 +248,7 @@ func (x *lexer) begin(c byte) mark {
 		x.state = inMinus
 	case c == '0':
 		x.state = inZero
-	case jsontext.IsDigit(c):
+	case rawjson.IsDigit(c):
 		x.state = inWhole
 	case c == 't':
 		x.state, x.literal = inLiteral, "rue"

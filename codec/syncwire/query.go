@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Bounds of the timeout of a waiting pull (S52).
@@ -116,7 +116,7 @@ func parseInteger(s string) (int64, bool) {
 func parseDigits(s string) (int64, bool) {
 	n, saturated := int64(0), false
 	for i := range len(s) {
-		if !jsontext.IsDigit(s[i]) {
+		if !rawjson.IsDigit(s[i]) {
 			return 0, false
 		}
 		digit := int64(s[i] - '0')

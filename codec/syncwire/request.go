@@ -3,7 +3,7 @@ package syncwire
 import (
 	"fmt"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // MaxCloseBytes limits the body of a close request.
@@ -61,7 +61,7 @@ func decodeFields(body []byte, list string) (f bodyFields, fault *Error) {
 		return f, fault
 	}
 	var owner, scratch []byte
-	for m := jsontext.MembersOf(text); m.Next(); {
+	for m := rawjson.MembersOf(text); m.Next(); {
 		var name []byte
 		name, scratch = decoded(m.Name(), scratch[:0])
 		switch string(name) {
@@ -120,7 +120,7 @@ func compactObject(body []byte) ([]byte, *Error) {
 // streamList checks and copies a raw array of stream ids.
 func streamList(raw []byte, maxStreams int) ([]string, *Error) {
 	count := 0
-	for e := jsontext.ElementsOf(raw); e.Next(); {
+	for e := rawjson.ElementsOf(raw); e.Next(); {
 		count++
 		if count > maxStreams {
 			return nil, &Error{Code: TooManyStreams, Index: -1, Reason: fmt.Sprintf(
@@ -129,7 +129,7 @@ func streamList(raw []byte, maxStreams int) ([]string, *Error) {
 	}
 	ids := make([]string, 0, count)
 	var scratch []byte
-	for e := jsontext.ElementsOf(raw); e.Next(); {
+	for e := rawjson.ElementsOf(raw); e.Next(); {
 		var id []byte
 		var ok bool
 		if id, scratch, ok = stringContent(e.Value, scratch[:0]); !ok || !ValidStreamID(id) {

@@ -3,7 +3,7 @@ package syncwire
 import (
 	"unicode/utf8"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // token continues a string, number or literal.
@@ -38,7 +38,7 @@ func (x *lexer) token(p []byte, i int) (int, mark) {
 }
 
 func (x *lexer) inString(p []byte, i int) (int, mark) {
-	i = jsontext.PlainEnd(p, i)
+	i = rawjson.PlainEnd(p, i)
 	if i == len(p) {
 		return i, markMore
 	}
@@ -112,7 +112,7 @@ func (x *lexer) inNumber(p []byte, i int) (int, mark) {
 	for i < len(p) {
 		next := afterDigit[x.state]
 		switch c := p[i]; {
-		case jsontext.IsDigit(c) && next != 0:
+		case rawjson.IsDigit(c) && next != 0:
 			if x.state == inMinus && c == '0' {
 				next = inZero
 			}
@@ -122,7 +122,7 @@ func (x *lexer) inNumber(p []byte, i int) (int, mark) {
 			next = inExponent
 		case (c == '+' || c == '-') && x.state == inExponent:
 			next = inExponentSign
-		case x.state == inZero && !jsontext.IsDigit(c), x.state == inWhole,
+		case x.state == inZero && !rawjson.IsDigit(c), x.state == inWhole,
 			x.state == inFraction, x.state == inExponentDigits:
 			return i, x.ended()
 		default:
@@ -145,4 +145,4 @@ var afterDigit = [...]state{
 	inExponentDigits: inExponentDigits,
 }
 
-func isHex(c byte) bool { return jsontext.IsDigit(c) || (c|0x20)-'a' <= 5 }
+func isHex(c byte) bool { return rawjson.IsDigit(c) || (c|0x20)-'a' <= 5 }

@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/surface/report"
 )
@@ -73,8 +73,8 @@ func readTarget(w http.ResponseWriter, r *http.Request) (target string, ok bool)
 		writeText(w, http.StatusUnsupportedMediaType, "Content-Type must be application/json.\n")
 	case len(body) > maxActionBytes:
 		writeText(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("request body is larger than %d bytes (fixed limit)\n", maxActionBytes))
-	case jsontext.EncodingFault(body) != "":
-		writeText(w, http.StatusBadRequest, "The body is not JSON: "+jsontext.EncodingFault(body)+".\n")
+	case rawjson.EncodingFault(body) != "":
+		writeText(w, http.StatusBadRequest, "The body is not JSON: "+rawjson.EncodingFault(body)+".\n")
 	case err != nil || json.Unmarshal(body, &request) != nil:
 		writeText(w, http.StatusBadRequest, "The body must be a JSON object such as {\"target\":\"\"}.\n")
 	default:

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/lib/units"
@@ -73,7 +73,7 @@ func ParseAccess(path string, text []byte) (*Access, error) {
 
 // suspectText returns a line of text, or all of it if that is not UTF-8 at all.
 func suspectText(text []byte, line int) []byte {
-	if lines := bytes.Split(text, []byte("\n")); jsontext.ForeignEncoding(text) == "" && line >= 1 && line <= len(lines) {
+	if lines := bytes.Split(text, []byte("\n")); rawjson.ForeignEncoding(text) == "" && line >= 1 && line <= len(lines) {
 		return append([]byte(byteOrderMark), lines[line-1]...) // a second mark is misplaced
 	}
 	return text

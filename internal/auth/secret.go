@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // byteOrderMark is what some editors write at the start of a UTF-8 file.
@@ -40,11 +40,11 @@ func trimSecret(text string) string {
 // NameEncoding returns err, which is about text. If text is UTF-16 or has a
 // misplaced byte order mark, the error says so first, because editors show neither.
 func NameEncoding(text []byte, err error) error {
-	if name := jsontext.ForeignEncoding(text); name != "" {
+	if name := rawjson.ForeignEncoding(text); name != "" {
 		return fmt.Errorf("the text is %s, so save it as UTF-8: %w", name, err)
 	}
 	if bytes.Contains(bytes.TrimPrefix(text, []byte(byteOrderMark)), []byte(byteOrderMark)) {
-		return fmt.Errorf("%s: %w", jsontext.ByteOrderMarkFault, err)
+		return fmt.Errorf("%s: %w", rawjson.ByteOrderMarkFault, err)
 	}
 	return err
 }

@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // errSyntax replaces the parser's messages, which can quote the input.
@@ -18,7 +18,7 @@ var errSyntax = errors.New("not valid TOML: check for a missing quote or bracket
 // them (R3904). It never quotes the text.
 func syntaxError(text []byte, line, column int) error {
 	lines := bytes.SplitAfter(text, []byte("\n"))
-	if line < 1 || line > len(lines) || jsontext.ForeignEncoding(text) != "" { // NameEncoding explains the last
+	if line < 1 || line > len(lines) || rawjson.ForeignEncoding(text) != "" { // NameEncoding explains the last
 		return errSyntax
 	}
 	cause := syntaxCause(lines[line-1], column)

@@ -3,7 +3,7 @@ package canon
 import (
 	"unicode/utf8"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 const lowerHex = "0123456789abcdef"
@@ -13,7 +13,7 @@ func (c *Writer) Quoted() error {
 	c.Out = append(c.Out, '"')
 	c.At++
 	for {
-		end := jsontext.PlainEnd(c.Src, c.At)
+		end := rawjson.PlainEnd(c.Src, c.At)
 		c.Out = append(c.Out, c.Src[c.At:end]...)
 		if c.At = end; c.At == len(c.Src) {
 			return c.Fail("a string does not end")
@@ -81,13 +81,13 @@ func (c *Writer) escape() error {
 
 // hexEscape reads \uXXXX, both halves of a surrogate pair at once.
 func (c *Writer) hexEscape() error {
-	r, ok := jsontext.Hex4(c.Src[c.At+2:])
+	r, ok := rawjson.Hex4(c.Src[c.At+2:])
 	if !ok {
 		return c.Fail("invalid escape in a string")
 	}
 	c.At += 6
 	if rest := c.Src[c.At:]; isHighHalf(r) && len(rest) >= 6 && rest[0] == '\\' && rest[1] == 'u' {
-		if low, ok := jsontext.Hex4(rest[2:]); ok && isLowHalf(low) {
+		if low, ok := rawjson.Hex4(rest[2:]); ok && isLowHalf(low) {
 			r = (r-highStart)<<10 + (low - lowStart) + beyondBasic
 			c.At += 6
 		}
@@ -159,7 +159,7 @@ func UnitAt(p []byte) (rune, int) {
 	}
 	switch p[1] {
 	case 'u':
-		r, _ := jsontext.Hex4(p[2:])
+		r, _ := rawjson.Hex4(p[2:])
 		return r, 6
 	case 'b':
 		return '\b', 2

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // ErrJSON means that a text has no canonical form.
@@ -70,7 +70,7 @@ func (c *Writer) Fail(reason string) error {
 }
 
 // Space skips white space.
-func (c *Writer) Space() { c.At = jsontext.SkipSpace(c.Src, c.At) }
+func (c *Writer) Space() { c.At = rawjson.SkipSpace(c.Src, c.At) }
 
 // Take skips white space and consumes b if it is next.
 func (c *Writer) Take(b byte) bool {
@@ -95,8 +95,8 @@ func (c *Writer) Value() error {
 		return c.nested(c.object)
 	case b == '[':
 		return c.nested(c.array)
-	case b == '-' || jsontext.IsDigit(b):
-		end, ok := jsontext.NumberEnd(c.Src, c.At)
+	case b == '-' || rawjson.IsDigit(b):
+		end, ok := rawjson.NumberEnd(c.Src, c.At)
 		if !ok {
 			return c.Fail("invalid number")
 		}

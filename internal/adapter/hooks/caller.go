@@ -6,7 +6,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // ForeignCaller reports whether Cursor or Copilot CLI has run one of Claude Code's
@@ -14,7 +14,7 @@ import (
 // tool's hooks, whose own payloads may have a timestamp. getenv reads the hook's
 // environment, and is nil if that is unknown. The payload need not be valid.
 func ForeignCaller(payload []byte, getenv func(string) string) bool {
-	for m := jsontext.MembersOf(objectIn(payload)); m.Next(); {
+	for m := rawjson.MembersOf(objectIn(payload)); m.Next(); {
 		switch string(m.Name()) {
 		case "cursor_version":
 			return true
@@ -33,7 +33,7 @@ func ForeignCaller(payload []byte, getenv func(string) string) bool {
 func CalledByVSCode(payload []byte) (dir string, ok bool) {
 	var transcript string
 	hasTimestamp := false
-	for m := jsontext.MembersOf(objectIn(payload)); m.Next(); {
+	for m := rawjson.MembersOf(objectIn(payload)); m.Next(); {
 		switch string(m.Name()) {
 		case "timestamp":
 			hasTimestamp = true
@@ -52,7 +52,7 @@ func CalledByVSCode(payload []byte) (dir string, ok bool) {
 // objectIn returns a payload from its opening brace on, or else an empty object.
 func objectIn(payload []byte) []byte {
 	payload = bytes.TrimPrefix(payload, []byte("\ufeff")) // which PowerShell may put before what it pipes
-	start := jsontext.SkipSpace(payload, 0)
+	start := rawjson.SkipSpace(payload, 0)
 	if start == len(payload) || payload[start] != '{' {
 		return []byte("{}")
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/share"
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -231,7 +231,7 @@ func (b *body) scan(x *serve.Exchange, text []byte) bool {
 	}
 	if err := b.w.scanner.Scan(text); err != nil {
 		// Only the first line shows the encoding. Later ones may happen to be invalid UTF-8.
-		if encoding := jsontext.ForeignEncoding(text); line == 0 && encoding != "" {
+		if encoding := rawjson.ForeignEncoding(text); line == 0 && encoding != "" {
 			b.notUTF8.note(line, "body is "+encoding+", not UTF-8")
 		} else if !utf8.Valid(text) {
 			b.notUTF8.note(line, "body is not UTF-8")

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/aep/summary"
 )
@@ -42,7 +42,7 @@ func commandsText(types []string) string {
 	b := make([]byte, 0, 256)
 	for _, typ := range types {
 		if aep.ClassOf(typ) == aep.ClassCommand && len(b)+len(typ) < maxCommandsBytes {
-			b = jsontext.AppendQuoted(append(b, ','), typ)
+			b = rawjson.AppendQuoted(append(b, ','), typ)
 		}
 	}
 	if len(b) == 0 {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -131,7 +131,7 @@ func (o Overview) visibleSockets(g *auth.Grant) (list []connection) {
 
 func (k connection) append(dst []byte) []byte {
 	h := k.Greeting.Load()
-	dst = jsontext.AppendQuoted(append(dst, `{"role":`...), h.Role)
+	dst = rawjson.AppendQuoted(append(dst, `{"role":`...), h.Role)
 	dst = appendOrNull(append(dst, `,"identity":`...), h.Identity)
 	dst = appendOrNull(append(dst, `,"accepts":`...), acceptsRaw(h))
 	dst = append(dst, `,"sessions":[`...)
@@ -139,7 +139,7 @@ func (k connection) append(dst []byte) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = jsontext.AppendQuoted(dst, name)
+		dst = rawjson.AppendQuoted(dst, name)
 	}
 	dst = strconv.AppendInt(append(dst, `],"subscriptions":`...), int64(k.Subscriptions.Load()), 10)
 	return append(append(dst, fleetText(k.fleet)...), '}')

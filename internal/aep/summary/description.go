@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
@@ -156,8 +156,8 @@ func (d *Description) lastQuestion() *aep.Event {
 // Text returns the members of the session's JSON object that are derived from its events. last is
 // shown as "last_event"; if it is nil, the latest open question is shown instead.
 func (d *Description) Text(last *aep.Event, ceiling aep.Ceiling) []byte {
-	b := jsontext.AppendQuoted([]byte(`"session":`), d.session)
-	b = jsontext.AppendQuoted(append(b, `,"agent":`...), d.agent)
+	b := rawjson.AppendQuoted([]byte(`"session":`), d.session)
+	b = rawjson.AppendQuoted(append(b, `,"agent":`...), d.agent)
 	b = fmt.Appendf(b, `,"state":%q,"events":%d,"position":%s,"last_event":%s`,
 		d.state, d.events, PositionText(d.session, d.Position), listedText(cmp.Or(last, d.lastQuestion()), ceiling))
 	return d.appendDetails(d.appendQuestions(b, ceiling), ceiling)
@@ -188,5 +188,5 @@ func TextAt(ev *aep.Event, ceiling aep.Ceiling) []byte {
 
 // PositionText returns an entry for the from parameter (R174).
 func PositionText(name string, at stream.Sequence) []byte {
-	return fmt.Appendf(jsontext.AppendQuoted([]byte(`{"session":`), name), `,"epoch":%d,"seq":%d}`, at.Epoch, at.Seq)
+	return fmt.Appendf(rawjson.AppendQuoted([]byte(`{"session":`), name), `,"epoch":%d,"seq":%d}`, at.Epoch, at.Seq)
 }

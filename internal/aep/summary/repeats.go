@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Any publisher of a session can send a different question under an open question's id, or rename
@@ -180,7 +180,7 @@ func (c *content) appendIDs(b []byte, name string, set listedSet) []byte {
 	var ids []byte
 	for i, q := range c.listedQuestions() {
 		if set&(1<<i) != 0 && q != nil && len(q.ID()) <= maxListedEventBytes {
-			ids = jsontext.AppendQuoted(append(ids, ','), q.ID())
+			ids = rawjson.AppendQuoted(append(ids, ','), q.ID())
 		}
 	}
 	if ids == nil {

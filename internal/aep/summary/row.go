@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Row is one session's entry in the live session list, as a client that watches the list sees it
@@ -45,7 +45,7 @@ func (r *Row) Within(filter *aep.Filter) bool {
 
 // AppendFrame appends the row's frame as a reader with this ceiling gets it.
 func (r *Row) AppendFrame(b []byte, ceiling aep.Ceiling) []byte {
-	b = jsontext.AppendQuoted(append(b, `{"type":"row","session":`...), r.Session)
+	b = rawjson.AppendQuoted(append(b, `{"type":"row","session":`...), r.Session)
 	b = appendText(appendText(b, "fleet", r.fleet), "agent", r.agent)
 	b = r.appendPresence(appendText(b, "state", r.state), ceiling)
 	b = r.appendDetails(appendFlag(b, "connected", r.Connected), ceiling)
@@ -57,7 +57,7 @@ func (r *Row) AppendFrame(b []byte, ceiling aep.Ceiling) []byte {
 
 // RemovalText returns the message that tells a watcher to drop this row (R1124).
 func (r *Row) RemovalText() []byte {
-	b := jsontext.AppendQuoted([]byte(`{"type":"row.removed","session":`), r.Session)
+	b := rawjson.AppendQuoted([]byte(`{"type":"row.removed","session":`), r.Session)
 	return append(appendText(b, "fleet", r.fleet), '}')
 }
 
@@ -159,7 +159,7 @@ func appendText(b []byte, name, text string) []byte {
 	if text == "" {
 		return b
 	}
-	return jsontext.AppendQuoted(append(append(append(b, `,"`...), name...), `":`...), text)
+	return rawjson.AppendQuoted(append(append(append(b, `,"`...), name...), `":`...), text)
 }
 
 func appendFlag(b []byte, name string, set bool) []byte {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // Times in Unix milliseconds. Neither is 0, which stands for no time.
@@ -35,7 +35,7 @@ func (s *questionSet) add(id string, isListed bool) {
 	if s.ids != "" {
 		s.ids += ","
 	}
-	s.ids += string(jsontext.AppendQuoted(nil, id))
+	s.ids += string(rawjson.AppendQuoted(nil, id))
 }
 
 // staleLocked returns a session's stale questions, and when the next of the others

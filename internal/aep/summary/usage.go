@@ -10,7 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/internal/aep/usage"
 )
 
@@ -210,7 +210,7 @@ func (u *spent) appendMember(b []byte) []byte {
 	}
 	if cost := u.amounts[2]; cost > 0 {
 		b = strconv.AppendFloat(append(b, `,"cost":`...), float64(cost)/usage.CostUnits, 'f', -1, 64)
-		b = jsontext.AppendQuoted(append(b, `,"currency":`...), u.currency)
+		b = rawjson.AppendQuoted(append(b, `,"currency":`...), u.currency)
 	}
 	b[start] = '{' // in place of the first comma
 	return append(b, '}')

@@ -5,13 +5,13 @@ import (
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // membersOf iterates over a JSON object that a Scanner has validated. Names are
 // not unescaped, because no relay escapes those that are needed here.
-func membersOf(text []byte) jsontext.Members {
-	return jsontext.MembersOf(text[jsontext.SkipSpace(text, 0):])
+func membersOf(text []byte) rawjson.Members {
+	return rawjson.MembersOf(text[rawjson.SkipSpace(text, 0):])
 }
 
 // Delivery is the relay's metadata for one delivery (B57, B58, B60).

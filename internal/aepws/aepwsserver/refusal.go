@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -28,7 +28,7 @@ func scanFaultText(msg []byte, err error) string {
 	if f, ok := errors.AsType[*aepws.MessageFault](err); ok && f.Reason == aepws.TooDeep {
 		return fmt.Sprintf("message is %v: more than %d levels (fixed limit)", err, aepws.MaxDepth)
 	}
-	return "message is not one JSON object: " + cmp.Or(jsontext.EncodingFault(msg), err.Error())
+	return "message is not one JSON object: " + cmp.Or(rawjson.EncodingFault(msg), err.Error())
 }
 
 // storeFaultText tells a publisher why its event was not stored. The error's own

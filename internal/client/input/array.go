@@ -3,7 +3,7 @@ package input
 import (
 	"io"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // arrayState is the reader's position relative to a top-level array.
@@ -59,7 +59,7 @@ func (r *Reader) startsArray() bool {
 		switch c := p[i]; {
 		case c == '\n':
 			return true
-		case jsontext.IsSpace(c):
+		case rawjson.IsSpace(c):
 		case inObject:
 			return c == '"' || c == '}'
 		case c == '{':

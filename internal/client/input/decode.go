@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/internal/lib/textfile"
 )
 
@@ -112,7 +112,7 @@ func (d *decoder) refusal(magic []byte) string {
 	if d.text && bytes.HasPrefix(d.head, []byte(frameMagic)) {
 		return string(Firehose)
 	}
-	encoding := jsontext.ForeignEncoding(magic)
+	encoding := rawjson.ForeignEncoding(magic)
 	if d.verbatim && encoding != "" {
 		return "the input is " + encoding + "; save text as UTF-8, and do not redirect binary data in Windows PowerShell 5"
 	}

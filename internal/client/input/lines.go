@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"io"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // buffered returns the unconsumed bytes, and reads only if there are none.
@@ -31,7 +31,7 @@ func (r *Reader) skipSpace() (byte, error) {
 		if err != nil {
 			return 0, err
 		}
-		if n := jsontext.SkipSpace(p, 0); n > 0 {
+		if n := rawjson.SkipSpace(p, 0); n > 0 {
 			r.consume(p[:n])
 			continue
 		}
@@ -96,7 +96,7 @@ func (r *Reader) pad(dst []byte, c byte, n int) []byte {
 }
 
 func trimRight(p []byte) []byte {
-	for len(p) > 0 && jsontext.IsSpace(p[len(p)-1]) {
+	for len(p) > 0 && rawjson.IsSpace(p[len(p)-1]) {
 		p = p[:len(p)-1]
 	}
 	return p

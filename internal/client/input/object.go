@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 )
 
 // nesting finds the end of a JSON value that arrives in pieces. It follows
@@ -30,7 +30,7 @@ func (n *nesting) scan(p []byte) (int, bool) {
 		case c == '[':
 			n.depth, n.arrays = n.depth+1, n.arrays<<1|1
 		case n.depth == 0:
-			if c == ',' || c == ']' || jsontext.IsSpace(c) {
+			if c == ',' || c == ']' || rawjson.IsSpace(c) {
 				return i, true
 			}
 		case c == '}' || c == ']':

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/rawjson"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/memory"
 )
@@ -193,7 +193,7 @@ func (s *Set) Text(env string) string {
 			s.Fail(env, err)
 		}
 		// A shell drops the zero bytes of UTF-16, but not its byte order mark.
-		if name := jsontext.ForeignEncoding([]byte(secret)); name != "" {
+		if name := rawjson.ForeignEncoding([]byte(secret)); name != "" {
 			s.Warn(env + " starts with the byte order mark of " + name + ", which clients do not send; save its source as UTF-8")
 		}
 		return secret

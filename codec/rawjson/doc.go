@@ -1,4 +1,4 @@
-// Package jsontext works on JSON text (RFC 8259) in place, for codecs that
+// Package rawjson works on JSON text (RFC 8259) in place, for codecs that
 // forward it byte for byte:
 //
 //   - Scanner validates untrusted text and locates its top-level members.
@@ -23,8 +23,8 @@
 // FuzzLongIterators and FuzzLongText check that both ways give the same results. To
 // compare their speed, run:
 //
-//	make microbench BENCH=Skip PKG=./codec/jsontext
+//	make microbench BENCH=Skip PKG=./codec/rawjson
 //
 // Thread rule: a Scanner, an iterator or a NameSet belongs to one goroutine at
 // a time. Everything else is safe for concurrent use.
-package jsontext
+package rawjson

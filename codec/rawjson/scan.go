@@ -1,4 +1,4 @@
-package jsontext
+package rawjson
 
 const (
 	// MaxDepth is the highest nesting limit that a Scanner supports.

@@ -1,4 +1,4 @@
-package jsontext
+package rawjson
 
 // Members iterates over the members of a valid object, without copying.
 type Members struct {
