@@ -22,7 +22,7 @@
 // question can pass the others (priority.go).
 //
 // Open questions, and the events that end a question, a run, a pause or a session,
-// also stay in kept.json, which outlives the segments (kept.go). Each connection
+// also stay in kept.json, which outlives the segments (resend.go). Each connection
 // resends the questions, and the endings follow a lost cursor.
 //
 // If the user has allowed content for one relay only, the file content-for names
