@@ -33,9 +33,10 @@
 // any node publishes them (publish.go). A take waits for neither step.
 //
 // Each node follows the store into an index of the live questions (index.go). The index wakes
-// the waiting requests (waiters.go), counts towards the limits (limits.go), shows the rows as
+// the waiting requests (waiters.go), counts towards a fleet's limit (live.go), shows the rows as
 // connected, and has the timers for expiry and notes (upkeep.go). It decides nothing. While it is empty, no timer
-// runs. Deletions and erasures are in removal.go.
+// runs. Deletions and erasures are in removal.go. The records' bytes are limited in budget.go, and
+// the concurrent calls to the store in calls.go.
 //
 // # Invariants
 //

@@ -14,6 +14,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
+// The settings of a Config.
+const (
+	EnvBudget    = "SLUICE_QUESTIONS"
+	EnvRetention = "SLUICE_QUESTIONS_AGE"
+)
+
 // Defaults of Config.
 const (
 	DefaultBudgetBytes = 1 << 30
