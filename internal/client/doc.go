@@ -1,5 +1,6 @@
-// Package client is what all clients of a relay share. Its sub-packages follow
-// a relay and publish to it.
+// Package client is what all clients of a relay share. Its sub-packages serve
+// the commands: cmdline has their common parts, input reads records, and render
+// formats events for a terminal.
 //
 //   - Relay says where a relay is and makes requests. Dial opens a WebSocket,
 //     through a forward proxy with CONNECT. No redirect takes the token elsewhere.
