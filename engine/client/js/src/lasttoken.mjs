@@ -12,7 +12,7 @@ const patience = 2000;
  * Each result of the function says who the user is now, so it replaces the one before, even if it
  * cannot be kept itself. Calls may overlap. The one that began last has the latest login.
  */
-export class Keeper {
+export class LastToken {
 	#source;
 	#calls = 0;
 	/** The number of the call that gave #latest. */
