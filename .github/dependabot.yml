@@ -29,11 +29,18 @@ updates:
       prefix: docs/deploy
 
   - package-ecosystem: npm
-    directories: [/engine/client/js]
+    directories: [/.ci/js, /docs/examples/ag-ui, /docs/examples/chat, /docs/examples/worker, /engine/client/js]
     schedule:
       interval: weekly
     commit-message:
-      prefix: engine/client/js
+      prefix: package.json
+    # .ci/check-js installs all of these together, so their versions move together.
+    groups:
+      packages:
+        patterns: ["*"]
+    ignore:
+      # It must be the exact version that @ag-ui/client requires.
+      - dependency-name: rxjs
 
   - package-ecosystem: pip
     directories: [/engine/client/python]

@@ -109,10 +109,9 @@ CHAT_PACKAGES := bench/out/chat-packages
 bench-chat: build chat-packages ## measure 1,000 streamed replies, and a reply's CPU with the AI SDK and AG-UI (4 minutes; needs npm)
 	.ci/node bin/sluicebench chat $(COMMON) --rounds $(ROUNDS) --packages $(CHAT_PACKAGES) $(CHAT_FLAGS)
 
-# @ag-ui/client requires exactly this rxjs.
 chat-packages:
 	.ci/node npm install --prefix $(CHAT_PACKAGES) --no-save --ignore-scripts --no-audit --no-fund --loglevel=error \
-		ai@7.1.27 @ag-ui/client@1.0.7 rxjs@7.8.1 zod@4.7.4
+		$$(.ci/npm-examples | grep -E '^(ai|@ag-ui/client|rxjs|zod)@')
 
 .PHONY: bench-history
 bench-history: build $(NATS)

@@ -19,14 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/scriptmodel"
 )
 
-// frameworks are also installed by .ci/check-js, for their types.
-var frameworks = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
-	Names: []string{
-		"@openai/agents@0.20.0", "@langchain/langgraph@1.8.3", "@langchain/langgraph-checkpoint-sqlite@1.0.4", "better-sqlite3@13.3.0",
-		"@langchain/openai@1.9.1", "@langchain/core@1.5.7", "@anthropic-ai/claude-agent-sdk@0.3.362", "zod@4.7.4",
-	},
-}
+var frameworks = nodetest.Packages{Example: "worker"}
 
 const (
 	recipesPage   = "frameworks.md"

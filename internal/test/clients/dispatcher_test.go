@@ -20,10 +20,7 @@ import (
 )
 
 // undiciCopies are what a Node program may import. Each treats the global dispatcher in its own way.
-var undiciCopies = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
-	Names: []string{"undici6@npm:undici@6.29.1", "undici7@npm:undici@7.30.2", "undici8@npm:undici@8.14.1"},
-}
+var undiciCopies = nodetest.Packages{Names: []string{"undici6@npm:undici@6.29.1", "undici7@npm:undici@7.30.2", "undici8@npm:undici@8.14.1"}}
 
 // undiciHost is the relay's name. Only the proxies and some dispatchers know it.
 const undiciHost = "relay.test"

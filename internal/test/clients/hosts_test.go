@@ -33,10 +33,7 @@ const (
 )
 
 // hostTools have their versions apart, so that "make check-js" does not install them.
-var hostTools = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
-	Names: []string{"workerd@" + workerdVersion, "vite@" + viteVersion},
-}
+var hostTools = nodetest.Packages{Names: []string{"workerd@" + workerdVersion, "vite@" + viteVersion}}
 
 // workerdConfig lets the worker reach loopback only.
 const workerdConfig = `using Workerd = import "/workerd/workerd.capnp";

@@ -27,7 +27,7 @@ const (
 	cleanEnd     = "end"
 )
 
-var nodeClients = nodetest.Packages{Variable: "SLUICE_CLIENTS", Names: []string{"ws@8.23.4"}, Before: "2027-01-09"}
+var nodeClients = nodetest.Packages{Names: []string{"ws"}}
 
 // inflater connects a client that asks for all events, compressed. next returns
 // the text of its next message, then cleanEnd or what went wrong.

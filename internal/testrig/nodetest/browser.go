@@ -12,14 +12,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/poll"
 )
 
-// clientsVariable is set by "make test-clients" and "make test-agents".
-const clientsVariable = "SLUICE_CLIENTS"
-
 // BrowserDriver is what a script needs to control the browser of OpenBrowser, to
 // check a page's accessibility, and to be a client of the relay.
-var BrowserDriver = Packages{
-	Variable: clientsVariable, Names: []string{"playwright-core@1.66.1", "axe-core@4.14.2", "ws@8.23.4"}, Before: "2027-01-09",
-}
+var BrowserDriver = Packages{Names: []string{"playwright-core", "axe-core", "ws"}}
 
 // Chromium returns the path of the browser. It skips the test if the browser is
 // not installed, or outside "make test-clients".

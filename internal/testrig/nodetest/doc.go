@@ -4,10 +4,10 @@
 // It owns:
 //
 //   - Need and HasNode: the check for the version of Node that the project requires.
-//   - Packages: packages at pinned versions, installed once by npm in a directory
-//     that an environment variable names. Tests are skipped, with the reason, where
-//     they cannot be had; a registry that answers and has no such version is a
-//     failure.
+//   - Packages: packages at the versions of the repository's package.json files,
+//     installed once by npm in the directory that SLUICE_CLIENTS names. Tests are
+//     skipped, with the reason, where they cannot be had; a registry that answers
+//     and has no such version is a failure.
 //   - Script: a program for Node that uses them, in its own process, and what
 //     it writes as lines of JSON.
 //   - OpenPage: a page in headless Chromium, which reaches loopback only.

@@ -3,27 +3,31 @@ package nodetest
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 )
 
+// clientsVariable names the directory of the installations. It is set by
+// "make test-clients" and "make test-agents".
+const clientsVariable = "SLUICE_CLIENTS"
+
 // Packages are packages of npm that tests run, at pinned versions.
 type Packages struct {
-	// Variable names the environment variable that says where they are installed.
-	Variable string
-	// Names are the packages as npm takes them, "ws@8.23.4".
+	// Example, if set, is a folder of docs/examples. All that its package.json
+	// lists is installed.
+	Example string
+	// Names are further packages. One without a version, such as "ws", gets that
+	// of .ci/js/package.json or of an example.
 	Names []string
-	// Before is a date that pins transitive dependencies: npm ignores later
-	// releases.
-	Before string
 }
 
 // installTime bounds the installation, which takes 20 s.
@@ -41,12 +45,20 @@ var unreachable = []string{
 // unavailable. Any goroutine that may use t.
 func (p Packages) Modules(t testing.TB) string {
 	t.Helper()
-	dir := os.Getenv(p.Variable)
+	dir := os.Getenv(clientsVariable)
 	if dir == "" {
-		t.Skipf("%s is not set: run make test-clients", p.Variable)
+		t.Skipf("%s is not set: run make test-clients", clientsVariable)
 	}
 	Need(t)
-	result := p.installOnce(dir)
+	root, err := repositoryRoot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan, err := p.plan(os.DirFS(root))
+	if err != nil {
+		t.Fatal(err)
+	}
+	result := plan.installOnce(dir)
 	if result.skip != "" {
 		t.Skip(result.skip)
 	}
@@ -68,7 +80,7 @@ var (
 	done       = map[string]installed{} // keyed by home directory
 )
 
-func (p Packages) installOnce(dir string) installed {
+func (p plan) installOnce(dir string) installed {
 	installing.Lock()
 	defer installing.Unlock()
 	home := p.home(dir)
@@ -81,13 +93,13 @@ func (p Packages) installOnce(dir string) installed {
 }
 
 // home is the directory below dir that is named for the packages.
-func (p Packages) home(dir string) string {
-	names := strings.NewReplacer("@", "", "/", "-").Replace(strings.Join(p.Names, "_"))
-	return filepath.Join(dir, names+"_"+p.Before)
+func (p plan) home(dir string) string {
+	sum := sha256.Sum256([]byte(p.manifest + p.before))
+	return filepath.Join(dir, hex.EncodeToString(sum[:8]))
 }
 
 // install installs the packages unless they are already present.
-func (p Packages) install(dir, home string) installed {
+func (p plan) install(dir, home string) installed {
 	if _, err := exec.LookPath("npm"); err != nil {
 		return installed{skip: "npm is not installed"}
 	}
@@ -117,16 +129,16 @@ func (p Packages) install(dir, home string) installed {
 }
 
 // npm installs the packages in dir. No script of theirs is run.
-func (p Packages) npm(dir string) installed {
-	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte("{\"private\":true}\n"), 0o644); err != nil {
+func (p plan) npm(dir string) installed {
+	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(p.manifest), 0o644); err != nil {
 		return installed{err: err}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), installTime)
 	defer cancel()
-	args := slices.Concat([]string{
+	args := []string{
 		"install", "--ignore-scripts", "--no-audit", "--no-fund", "--no-package-lock",
-		"--save-exact", "--before=" + p.Before, "--fetch-retries=1", "--fetch-retry-mintimeout=1000", "--fetch-retry-maxtimeout=3000",
-	}, p.Names)
+		"--before=" + p.before, "--fetch-retries=1", "--fetch-retry-mintimeout=1000", "--fetch-retry-maxtimeout=3000",
+	}
 	cmd := exec.CommandContext(ctx, "npm", args...)
 	cmd.Dir = dir
 	cmd.WaitDelay = 5 * time.Second

@@ -25,16 +25,9 @@ var (
 
 // The frameworks that the manual has settings for.
 var (
-	VercelAISDK = Framework{"Vercel AI SDK", nodetest.Packages{
-		Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
-		Names: []string{"ai@7.1.27", "@ai-sdk/otel@1.0.211", "@ai-sdk/anthropic@4.0.129", "@opentelemetry/sdk-node@0.303.0"},
-	}, vercelScript}
+	VercelAISDK = Framework{"Vercel AI SDK", nodetest.Packages{Names: []string{"ai", "@ai-sdk/otel", "@ai-sdk/anthropic", "@opentelemetry/sdk-node"}}, vercelScript}
 
-	LangChain = Framework{"LangChain", nodetest.Packages{
-		Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
-		Names: []string{
-			"langchain@1.6.16", "@langchain/core@1.5.7", "@langchain/anthropic@1.6.12",
-			"@arizeai/openinference-instrumentation-langchain@4.2.1", "@opentelemetry/sdk-node@0.303.0",
-		},
-	}, langChainScript}
+	LangChain = Framework{"LangChain", nodetest.Packages{Names: []string{
+		"langchain", "@langchain/core", "@langchain/anthropic", "@arizeai/openinference-instrumentation-langchain", "@opentelemetry/sdk-node",
+	}}, langChainScript}
 )

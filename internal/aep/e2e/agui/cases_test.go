@@ -17,12 +17,7 @@ func TestMain(m *testing.M) {
 
 // plainPackages are the browser's driver, and what a page without CopilotKit
 // and its server need.
-var plainPackages = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
-	Names: []string{
-		"playwright-core@1.66.1", "@ag-ui/client@1.0.7", "@ag-ui/core@1.0.7", "zod@4.7.4", "hono@5.0.10", "@hono/node-server@2.2.0",
-	},
-}
+var plainPackages = nodetest.Packages{Names: []string{"playwright-core", "@ag-ui/client", "@ag-ui/core", "zod", "hono", "@hono/node-server"}}
 
 const caseGrants = `
 [[grant]]

@@ -15,13 +15,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
-func TestTheManualInstallsTheTestedVersions(t *testing.T) {
-	want := "npm install " + strings.Join(frameworks.Names[3:], " ") + "\n"
-	if !strings.Contains(manual.Page(t, "ag-ui.md"), want) {
-		t.Errorf("docs/ag-ui.md lacks %q", want)
-	}
-}
-
 func TestTheManualQuotesTheExample(t *testing.T) {
 	quotations := regexp.MustCompile("(?s)<!-- example: skip quoted from (\\S+) -->\n```\\w+\n(.*?)```").FindAllStringSubmatch(manual.Page(t, "ag-ui.md"), -1)
 	if len(quotations) == 0 {
@@ -75,10 +68,7 @@ may = ["observe", "control"]`, server, support))
 }
 
 // typeChecker is that of .ci/check-js, which lacks CopilotKit's types.
-var typeChecker = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
-	Names: []string{"typescript@7.1.2", "@types/node@26.6.13", "@types/react-dom@19.3.0"},
-}
+var typeChecker = nodetest.Packages{Names: []string{"typescript", "@types/node", "@types/react-dom"}}
 
 func TestTheExampleFitsCopilotKitsTypes(t *testing.T) {
 	modules := frameworkModules(t)
@@ -93,7 +83,6 @@ func TestTheExampleFitsCopilotKitsTypes(t *testing.T) {
 	err := errors.Join(
 		os.CopyFS(dir, os.DirFS(root+"/docs/examples/ag-ui")),
 		os.Symlink(modules, dir+"/node_modules"),
-		os.WriteFile(dir+"/package.json", []byte(`{"type": "module"}`), 0o644),
 		os.WriteFile(dir+"/tsconfig.json", []byte(config), 0o644),
 	)
 	if err != nil {

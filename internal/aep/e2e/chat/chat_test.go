@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -24,27 +23,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// packages are the browser's driver, followed by those that the manual installs
-// for Hono.
-var packages = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
-	Names: []string{
-		"playwright-core@1.66.1", "ai@7.1.27", "@ai-sdk/react@4.0.219", "react@19.3.1", "react-dom@19.3.1",
-		"zod@4.7.4", "hono@5.0.10", "@hono/node-server@2.2.0", "jose@6.3.3", "esbuild@0.28.2",
-	},
-}
-
-func TestTheManualInstallsTheTestedVersions(t *testing.T) {
-	forHono := slices.DeleteFunc(slices.Clone(packages.Names), func(name string) bool {
-		return slices.Contains(nextPackages.Names, name)
-	})
-	for _, names := range [][]string{nextPackages.Names[1:], forHono} {
-		want := "npm install " + strings.Join(names, " ") + "\n"
-		if !strings.Contains(manual.Page(t, "chat.md"), want) {
-			t.Errorf("docs/chat.md lacks %q", want)
-		}
-	}
-}
+var packages = nodetest.Packages{Example: "chat", Names: []string{"playwright-core"}}
 
 func TestTheManualQuotesTheExample(t *testing.T) {
 	quotations := regexp.MustCompile("(?s)<!-- example: skip quoted from (\\S+) -->\n```\\w+\n(.*?)```").FindAllStringSubmatch(manual.Page(t, "chat.md"), -1)

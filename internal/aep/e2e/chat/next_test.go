@@ -10,22 +10,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrig/testrelay"
 )
 
-// nextPackages are the browser's driver, followed by those that the manual
-// installs for Next.js.
-var nextPackages = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Before: "2027-01-09",
-	Names: []string{
-		"playwright-core@1.66.1", "next@16.5.3", "ai@7.1.27", "@ai-sdk/react@4.0.219",
-		"react@19.3.1", "react-dom@19.3.1", "zod@4.7.4", "jose@6.3.3",
-	},
-}
-
 // TestChatInNext builds the example with Turbopack. With SLUICE_SLOW=1, it also
 // builds it with webpack, and uses it in Chromium.
 //
 // Covers R4645.
 func TestChatInNext(t *testing.T) {
-	modules := nextPackages.Modules(t)
+	modules := packages.Modules(t)
 	root, err := filepath.Abs(manual.Path(t, ".."))
 	if err != nil {
 		t.Fatal(err)

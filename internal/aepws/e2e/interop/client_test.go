@@ -26,9 +26,7 @@ const (
 )
 
 // clients are the packages (section 10 of the contract).
-var clients = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Names: []string{"ws@8.23.4"}, Before: "2027-01-09",
-}
+var clients = nodetest.Packages{Names: []string{"ws"}}
 
 // settings are what a script is told.
 type settings struct {

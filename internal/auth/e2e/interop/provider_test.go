@@ -18,7 +18,7 @@ const (
 )
 
 var (
-	packages   = nodetest.Packages{Variable: "SLUICE_CLIENTS", Names: []string{"oidc-provider@9.17.0"}, Before: "2027-01-09"}
+	packages   = nodetest.Packages{Names: []string{"oidc-provider"}}
 	algorithms = []string{"RS256", "PS256", "ES256", "EdDSA", "Ed25519"}
 )
 

@@ -7,17 +7,7 @@ import (
 )
 
 // clients are the packages (section 11 of the contract).
-var clients = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS",
-	Names: []string{
-		"@skyware/firehose@0.5.2",
-		"ws@8.23.4",
-		"@atproto/sync@0.4.11",
-		"@atproto/xrpc-server@0.13.25",
-		"@ipld/dag-cbor@10.0.2",
-	},
-	Before: "2027-01-09", // after the newest of them
-}
+var clients = nodetest.Packages{Names: []string{"@skyware/firehose", "ws", "@atproto/sync", "@atproto/xrpc-server", "@ipld/dag-cbor"}}
 
 // line is what a script saw: one kind of all that they print.
 type line struct {

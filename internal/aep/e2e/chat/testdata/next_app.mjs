@@ -24,7 +24,6 @@ export const proceed = () => fs.rmSync(`${cwd}/pause`);
 
 export function install() {
 	fs.mkdirSync(cwd);
-	fs.writeFileSync(`${cwd}/package.json`, JSON.stringify({ type: "module" }));
 	// Turbopack follows no symbolic link out of a project. Hard links are quick, but only work within one file system.
 	const modules = fs.realpathSync("node_modules");
 	execSync(`cp -RPl "${modules}" . || { rm -rf node_modules && cp -RP "${modules}" .; }`, { cwd, stdio: "pipe" });
