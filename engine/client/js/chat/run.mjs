@@ -7,11 +7,12 @@ import { Encoder, fragmentsOf } from "./encoder.mjs";
 import { abortable, backOff, Serial } from "./signals.mjs";
 import { aliveType, checkOptions, copyOf, failedText, interruptedText } from "./wire.mjs";
 
-/** @import { Client, Session } from "../client.mjs" */
-/** @import { Turn as FullTurn, Usage } from "../ai-sdk-server.mjs" */
+/** @import { Answer, AskOptions, Client, Session } from "../client.mjs" */
 /** @import { JoinOf, Reply } from "./format.mjs" */
 /** @import { Json } from "./wire.mjs" */
-/** @typedef {Omit<FullTurn<any>, "messages" | "keyOf">} Turn */
+/** @typedef {Omit<AskOptions, "run" | "cause" | "signal" | "key" | "wait" | "repeatable"> & {toolCallId?: string}} TurnAskOptions */
+/** @typedef {{usage: {inputTokens?: number, outputTokens?: number}, response?: {modelId?: string}, cost?: {total: number, currency: string}}} Usage */
+/** @typedef {{signal: AbortSignal, run: string, emit: Session["emit"], ask: (prompt: string, options?: TurnAskOptions) => Promise<Answer>, reportUsage: (step: Usage) => void}} Turn What a run gives to the code that generates its reply. */
 /** @typedef {(turn: Turn) => ReadableStream<Json> | PromiseLike<ReadableStream<Json>>} Generate */
 /** @typedef {{sluice: Client, interval: number, publishPrompts: boolean, update: (session: string, change: (stored: any) => any) => unknown, joinOf: JoinOf, report: (error: unknown) => void}} Shared What all runs of a worker use. */
 /** @typedef {"stopped" | "interrupted" | "lost"} Cause */

@@ -6,10 +6,11 @@ import { atMost } from "./signals.mjs";
 import { heartbeatIntervalOf, checkBusy } from "./silence.mjs";
 import { checkOptions, copyOf, demand, interruptedText } from "./wire.mjs";
 
-/** @import { ChatsOptions, Post } from "../ai-sdk-server.mjs" */
-/** @import { Client, Command, ListedSession, Session } from "../client.mjs" */
+/** @import { Client, Command, ListedSession, Options, Session, SessionOptions } from "../client.mjs" */
 /** @import { Format, Reply, Start } from "./format.mjs" */
 /** @import { Generate, Shared, Turn } from "./run.mjs" */
+/** @typedef {Omit<Options, "commands" | "onProblem"> & Pick<Shared, "update"> & {interruptAfter?: number, publishPrompts?: boolean, onProblem?: (error: unknown) => void}} WorkerOptions */
+/** @typedef {{session: string, attributes?: SessionOptions["attributes"], body: unknown, waitUntil?: (promise: Promise<void>) => void}} Post */
 /** @typedef {{run?: Run, done?: Promise<unknown>}} Slot A chat that this worker is serving. It has no run while its post is checked. */
 
 const busyText = "This chat is still replying.";
@@ -35,7 +36,7 @@ export class Worker {
 	#isInterrupting = false;
 	#isListening = false;
 
-	/** @param {Format<Posted, R>} format @param {Omit<ChatsOptions<any>, "allowURL" | "update"> & Pick<Shared, "update">} options */
+	/** @param {Format<Posted, R>} format @param {WorkerOptions} options */
 	constructor(format, options) {
 		const { update, interruptAfter, publishPrompts = false, onProblem = console.error, ...clientOptions } = options;
 		const report = (/** @type {unknown} */ error) => void Promise.resolve(error).then(onProblem).catch(console.error);
