@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/codec/approval"
 	"github.com/sluice-relay/sluice/codec/form"
 )
 
@@ -97,17 +98,17 @@ func TestAskedFormTakesOnlyFittingValues(t *testing.T) {
 	}
 	f(values("80", `"x"`, `true,"SECRET":1`), "not the id of a field")
 	f(values("80", `"x"`, `true,"euros":80`), "repeated")
-	f(fitting+`,"text":"allow"`, ErrAllowWithText.Error())
-	f(fitting+`,"option":"allow","text":"only today"`, ErrAllowWithText.Error())
+	f(fitting+`,"text":"allow"`, approval.ErrAllowWithText.Error())
+	f(fitting+`,"option":"allow","text":"only today"`, approval.ErrAllowWithText.Error())
 	f(fitting+`,"option":"deny"`, "a Deny takes no values")
 	f(fitting+`,"option":"later"`, "answer with values")
 	f(`"option":"deny","text":"no"`, "deny:no:0")
 	f(`"text":"80"`, "deny:80:0")
 
 	q.DigestOptional = false
-	f(fitting, ErrDigestMissing.Error())
+	f(fitting, approval.ErrDigestMissing.Error())
 	f(`"option":"deny"`, "deny::0")
-	if _, err := q.Check([]byte(`{"data":{"answer":{`+fitting+`}}}`), "", CeilingAt(LevelMetadata)); !errors.Is(err, ErrTextWithheld) {
+	if _, err := q.Check([]byte(`{"data":{"answer":{`+fitting+`}}}`), "", CeilingAt(LevelMetadata)); !errors.Is(err, approval.ErrTextWithheld) {
 		t.Errorf("under a ceiling: %v", err)
 	}
 

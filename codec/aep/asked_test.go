@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/codec/approval"
 )
 
 const askedHead = `{"aep":"0.1","id":"q","type":"attention.requested","time":"2026-01-01T00:00:00Z","source":"aep://host/a",` +
@@ -40,14 +42,14 @@ func TestAskedChecksEveryDigest(t *testing.T) {
 	published, lowered, other := promptDigest("rm"), promptDigest("a requests permission"), promptDigest("git log")
 	many := func(n int) string { return "[" + strings.Repeat(published+",", n-1) + published + "]" }
 	f(many(1), nil)
-	f(many(MaxDigests), nil)
+	f(many(approval.MaxDigests), nil)
 	for _, member := range []string{
 		"[" + lowered + "]", "[" + published + "," + other + "]", "[" + other + "," + published + "]", "[" + strings.ToUpper(published) + "]",
-		"null", "[]", "{}", published, "[null]", `[""]`, "[7]", many(MaxDigests + 1),
+		"null", "[]", "{}", published, "[null]", `[""]`, "[7]", many(approval.MaxDigests + 1),
 	} {
-		f(member, ErrQuestionDiffers)
+		f(member, approval.ErrQuestionDiffers)
 	}
-	if err := checkAllow(q, "", NoCeiling); !errors.Is(err, ErrDigestMissing) {
+	if err := checkAllow(q, "", NoCeiling); !errors.Is(err, approval.ErrDigestMissing) {
 		t.Errorf("no digest: %v", err)
 	}
 
@@ -55,12 +57,12 @@ func TestAskedChecksEveryDigest(t *testing.T) {
 		f(many(1), nil)
 		q.Published(fmt.Appendf(nil, askedHead+`"data":{"kind":"permission","prompt":"%d"}}`, i))
 	}
-	f(many(1), ErrQuestionDiffers)
+	f(many(1), approval.ErrQuestionDiffers)
 
 	q = &Asked{Options: []string{"allow"}}
 	q.Published(nil)
 	q.Published([]byte(askedHead + `"capture":"none"}`))
-	f(`[""]`, ErrQuestionDiffers)
+	f(`[""]`, approval.ErrQuestionDiffers)
 }
 
 // Covers R2540.
@@ -74,10 +76,10 @@ func TestAskedTakesNoYesFromAReaderWithoutTheText(t *testing.T) {
 		for _, name := range []string{"none", "metadata", "redacted", "full"} {
 			level, _ := ParseLevel(name)
 			stated := `,"sluiceceiling":"` + name + `"`
-			wants := map[string]error{published: nil, lowered: ErrQuestionDiffers, "": nil}
+			wants := map[string]error{published: nil, lowered: approval.ErrQuestionDiffers, "": nil}
 			if strings.Contains(hiding, name) {
-				wants[lowered] = ErrTextWithheld
-				wants[""] = ErrTextWithheld
+				wants[lowered] = approval.ErrTextWithheld
+				wants[""] = approval.ErrTextWithheld
 			}
 			for digests, want := range wants {
 				if err := checkAllow(q, digests+stated, NoCeiling); !errors.Is(err, want) {

@@ -8,30 +8,17 @@ import (
 
 const (
 	// MemberDigests is the member of control.attention.respond's data that binds
-	// the answer to what was shown: an array of 1 to MaxDigests results of
+	// the answer to what was shown: an array of 1 to approval.MaxDigests results of
 	// [DigestOf]. Lowering to metadata removes it, because a digest lets a reader
 	// guess a short command.
 	MemberDigests = "sluicedigests"
-	// MaxDigests is the most elements of MemberDigests.
-	MaxDigests = 64
 	// MemberCeiling is the member beside MemberDigests that names the capture level
 	// up to which the reader was sent the question.
 	MemberCeiling = "sluiceceiling"
 
 	// AttrReason is an attribute of control.rejected. It names the cause more
-	// exactly than data.reason can, and survives every capture level.
+	// exactly than data.reason can, and survives every capture level. Package approval has most values.
 	AttrReason = "sluicereason"
-	// ReasonQuestionDiffers is the AttrReason for an answer whose MemberDigests
-	// do not all match the question that was asked.
-	ReasonQuestionDiffers = "question-differs"
-	// ReasonDigestMissing is the AttrReason for an answer without MemberDigests.
-	ReasonDigestMissing = "digest-missing"
-	// ReasonTextWithheld is the AttrReason for an answer from a reader whose ceiling
-	// is below the question's level.
-	ReasonTextWithheld = "text-withheld"
-	// ReasonNotAsked is the AttrReason for an answer whose sender is not one of
-	// the people whom the question is for.
-	ReasonNotAsked = "not-asked"
 	// ReasonQuestionClosed is the AttrReason for an answer to a question that is not
 	// open, as after the agent's machine has slept.
 	ReasonQuestionClosed = "question-closed"

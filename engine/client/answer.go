@@ -7,44 +7,33 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/sluice-relay/sluice/codec/approval"
 )
 
 const (
-	maxDigests = 64
 	// An answer over maxCopyBytes may not fit into attention.answered, which then
 	// has only the first cutCopyRunes of its text.
 	maxCopyBytes = 800 << 10
 	cutCopyRunes = 65_536
 )
 
-var (
-	errQuestionDiffers = errors.New("the answer is for another text than the one that was asked")
-	errDigestMissing   = errors.New(`the answer has no digest of its question; answer on Sluice's board or with "sluice control respond", ` +
-		"pass the question to a client's command, or ask with DigestOptional")
-	errTextWithheld = errors.New("your capture ceiling hides the question's text; " +
-		"you need a higher ceiling, or the asker must publish at a lower capture level")
-)
-
 // answerLocked applies or rejects an answer (R2761), and returns the acknowledgement.
 // Unique says that the command repeats no member's name.
 func (q *question) answerLocked(command *Command, unique bool) (ack []byte) {
-	if len(q.From) > 0 && !slices.Contains(q.From, command.By) {
-		detail := "the question is only for " + strings.Join(q.From, " or ")
-		return command.rejectLocked("unauthorized", detail, Attributes{"sluicereason": "not-asked"})
+	reject := func(err error) []byte {
+		reason, attribute := approval.RejectionOf(err)
+		return command.rejectLocked(reason, err.Error(), Attributes{}.with("sluicereason", attribute))
+	}
+	if err := approval.CheckSender(q.From, command.By); err != nil {
+		return reject(err)
 	}
 	if !unique {
-		return command.rejectLocked("invalid", "the command repeats a member's name", nil)
+		return reject(errors.New("the command repeats a member's name"))
 	}
 	answer, err := q.answerIn(value(command.Event.Raw))
-	switch {
-	case errors.Is(err, errQuestionDiffers):
-		return command.rejectLocked("invalid", err.Error(), Attributes{"sluicereason": "question-differs"})
-	case errors.Is(err, errDigestMissing):
-		return command.rejectLocked("invalid", err.Error(), Attributes{"sluicereason": "digest-missing"})
-	case errors.Is(err, errTextWithheld):
-		return command.rejectLocked("invalid", err.Error(), Attributes{"sluicereason": "text-withheld"})
-	case err != nil:
-		return command.rejectLocked("invalid", err.Error(), nil)
+	if err != nil {
+		return reject(err)
 	}
 	ack = command.acceptLocked()
 	given := object{}
@@ -101,7 +90,11 @@ func (q *question) answerIn(command value) (Answer, error) {
 	hasValues := member != nil && (json.Unmarshal(member, &values) != nil || len(values) > 0)
 	// A refusal is safe whatever its sender saw, and a forged text must not prevent it (R2541).
 	if a.Option != "deny" || hasValues {
-		if err := q.checkShown(data); err != nil {
+		published := approval.Published{Digests: []string{q.digest}, Level: q.Capture, DigestOptional: q.DigestOptional}
+		switch err := published.CheckShown(data.get("sluicedigests"), data.get("sluiceceiling")); {
+		case errors.Is(err, approval.ErrDigestMissing):
+			return Answer{}, fmt.Errorf("%w, pass the question to a client's command, or ask with DigestOptional", err)
+		case err != nil:
 			return Answer{}, err
 		}
 	}
@@ -130,42 +123,10 @@ func hasTwoSpellings(v value, names ...string) bool {
 	return false
 }
 
-// checkShown fails unless the sender has seen this question. For a reader who was not
-// sent its text, another digest is no sign of a forgery (R2540).
-func (q *question) checkShown(data value) error {
-	isWithheld := false
-	if ceiling := data.get("sluiceceiling"); ceiling != nil {
-		level := slices.Index(levels, ceiling.text())
-		if level < 0 {
-			return errors.New("data.sluiceceiling must be none, metadata, redacted or full")
-		}
-		isWithheld = level < slices.Index(levels, q.Capture)
-	}
-	member := data.get("sluicedigests")
-	var digests []string
-	isList := json.Unmarshal(member, &digests) == nil && len(digests) > 0 && len(digests) <= maxDigests
-	isForeign := func(d string) bool { return d != q.digest }
-	switch {
-	case isList && !slices.ContainsFunc(digests, isForeign):
-		return nil
-	case isWithheld:
-		return errTextWithheld
-	case member == nil && q.DigestOptional:
-		return nil
-	case member == nil:
-		return errDigestMissing
-	}
-	return errQuestionDiffers
-}
-
 // interpret maps an answer to the question's options.
 func (q *question) interpret(a Answer) (Answer, error) {
 	if a.Option == "" && a.Text != "" {
-		named := slices.Index(q.Options, a.Text)
-		if named < 0 {
-			named = slices.IndexFunc(q.Options, func(id string) bool { return strings.EqualFold(id, a.Text) })
-		}
-		switch {
+		switch named := approval.Named(q.Options, a.Text); {
 		case named >= 0:
 			a = Answer{Option: q.Options[named]}
 		case q.kind == "permission", q.kind == "form":
@@ -178,8 +139,8 @@ func (q *question) interpret(a Answer) (Answer, error) {
 	}
 	a.Allowed = a.Option == "allow"
 	switch {
-	case a.Allowed && a.Text != "": // it may be a condition, which nothing would enforce (R4965)
-		return Answer{}, errors.New("an Allow takes no text; allow without one, or deny and say what to change")
+	case a.Allowed && a.Text != "":
+		return Answer{}, approval.ErrAllowWithText
 	case a.Option == "deny", slices.Contains(q.Options, a.Option):
 		return a, nil
 	case q.Text:

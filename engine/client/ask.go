@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/approval"
 	"github.com/sluice-relay/sluice/codec/digest"
 	"github.com/sluice-relay/sluice/codec/form"
 )
@@ -15,9 +16,6 @@ const (
 	maxOptions   = 16
 	maxQuestions = 32 // open ones in a session
 )
-
-// levels are the capture levels, the lowest first.
-var levels = []string{"none", "metadata", "redacted", "full"}
 
 // Question is what [Session.Ask] asks. Without Options and Text it asks for
 // permission, with the options "allow" and "deny".
@@ -191,7 +189,7 @@ func (asked Question) check() error {
 		return usage("From is empty, so nobody could answer; leave it nil to let anybody answer")
 	case asked.Addressed && len(asked.From) == 0:
 		return usage("an addressed question needs names in From")
-	case !slices.Contains(levels[1:], asked.Capture):
+	case !slices.Contains(approval.Levels[1:], asked.Capture):
 		return usage("a question's capture is metadata, redacted or full, not %q", asked.Capture)
 	case asked.Key == "" && (asked.NoWait || asked.Repeatable):
 		return usage("NoWait and Repeatable need a Key")

@@ -15,8 +15,8 @@
 // metadata. The queue is in memory: to keep events, call [Client.Close] or
 // [Client.Flush] before the program exits.
 //
-// The package imports only the standard library, coder/websocket, codec/digest, codec/form
-// and the packages below it, and so nothing of the relay.
+// The package imports only the standard library, coder/websocket, codec/approval,
+// codec/digest, codec/form and the packages below it, and so nothing of the relay.
 //
 // Thread rule: any goroutine may use a Client, a Session, a Run or a ReplyWriter. One
 // mutex guards all their state, and is never held during I/O or a callback.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/adapter/outbox"
 	"github.com/sluice-relay/sluice/internal/adapter/redact"
@@ -37,7 +38,7 @@ func (s Settings) EventOf(d hooks.Draft, agent string, r *redact.Redactor, at ti
 		event.Capture = s.AttentionCapture
 	}
 	hasStopReason := d.Type == "run.cancelled" && d.Data["reason"] != nil // a person's text, as in a denial
-	hasRemedy := d.Reason == aep.ReasonDigestMissing                      // for a program that does not know this reason
+	hasRemedy := d.Reason == approval.ReasonDigestMissing                 // for a program that does not know this reason
 	if (hasStopReason || hasRemedy) && event.Capture == "metadata" && s.AttentionCapture != "none" {
 		event.Capture = s.AttentionCapture
 	}

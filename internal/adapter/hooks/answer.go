@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 )
 
 // answer is an aep.Answer that has passed its checks, with its values decoded.
@@ -33,7 +34,7 @@ func (m *Mapper) Revoke(a *Approval, now time.Time) Result {
 // answerIn returns the answer in a command, if it counts for the question as it was asked (HOOK-7).
 func (q *question) answerIn(command []byte, sender string) (answer, error) {
 	sent, err := q.rules.Check(command, sender, aep.NoCeiling)
-	if errors.Is(err, aep.ErrDigestMissing) {
+	if errors.Is(err, approval.ErrDigestMissing) {
 		err = fmt.Errorf(`%w, or give --digest-optional to "sluice ask" or "sluice adapter install"`, err)
 	}
 	if err != nil {

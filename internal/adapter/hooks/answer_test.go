@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 )
 
 const wasAnswered = "control.accepted attention.answered attention.resolved"
@@ -19,7 +19,7 @@ func TestOnlyARefusalPassesWithAnotherDigest(t *testing.T) {
 		r := newRig(t, claudeCode)
 		id := r.fire(hook, members).Question
 		for _, answer := range others {
-			if d := r.expect(r.answer(id, answer+forged), "control.rejected"); d.Reason != aep.ReasonQuestionDiffers {
+			if d := r.expect(r.answer(id, answer+forged), "control.rejected"); d.Reason != approval.ReasonQuestionDiffers {
 				t.Errorf("%s: %+v", answer, d)
 			}
 		}
@@ -76,7 +76,7 @@ func TestInquiryTakesAnswersOnlyFromItsPeople(t *testing.T) {
 		for _, option := range []string{"allow", "deny"} {
 			events, verdict := respond(sender, option)
 			checkEvent(t, events[0])
-			if verdict != nil || events[0].Reason != aep.ReasonNotAsked || events[0].Data["reason"] != "unauthorized" {
+			if verdict != nil || events[0].Reason != approval.ReasonNotAsked || events[0].Data["reason"] != "unauthorized" {
 				t.Fatalf("%s from %q: %+v, %+v", option, sender, events, verdict)
 			}
 		}

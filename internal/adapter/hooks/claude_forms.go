@@ -6,9 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluice-relay/sluice/codec/approval"
 	"github.com/sluice-relay/sluice/internal/lib/units"
-
-	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 // askUserQuestion publishes all questions of the call as one form. IDs are
@@ -100,7 +99,7 @@ func (c *call) elicitationTopic() string {
 // decideConfirmation answers an elicitation that has no fields.
 func decideConfirmation(a answer) (object, []byte, error) {
 	if a.Option == "accept" && a.Text != "" {
-		return nil, nil, aep.ErrAllowWithText
+		return nil, nil, approval.ErrAllowWithText
 	}
 	return object{"option": a.Option}, elicitationReply(a.Option, object{}), nil
 }

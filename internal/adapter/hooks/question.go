@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 )
 
 const (
@@ -257,7 +258,7 @@ func (c *call) reject(reason, detail string) *Draft {
 
 // rejectAnswer names the cause in an attribute too, because a ceiling may hide the detail.
 func (c *call) rejectAnswer(err error) {
-	reason, attribute := aep.RejectionOf(err)
+	reason, attribute := approval.RejectionOf(err)
 	if errors.Is(err, errClosed) {
 		attribute = aep.ReasonQuestionClosed
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 )
 
 // from makes a grant the sender of the next commands.
@@ -42,10 +43,10 @@ func TestHOOK7EveryKindOfQuestionChecksDigests(t *testing.T) {
 		r.expectRefusal(respond(data), "invalid")
 		r.Published(id, []byte(`{"aep":"0.1","id":"q","type":"attention.requested","time":"2026-01-01T00:00:00Z",`+
 			`"source":"aep://host/a","agent":"a","session":"s","seq":0,"capture":"full","data":`+data+`}`))
-		if d := r.expect(respond(`{"kind":"permission","prompt":"ls"}`), "control.rejected"); d.Reason != aep.ReasonQuestionDiffers {
+		if d := r.expect(respond(`{"kind":"permission","prompt":"ls"}`), "control.rejected"); d.Reason != approval.ReasonQuestionDiffers {
 			t.Errorf("%s, %s: %+v", tool.Name, hook, d)
 		}
-		if d := r.expect(r.answer(id, answer), "control.rejected"); d.Reason != aep.ReasonDigestMissing {
+		if d := r.expect(r.answer(id, answer), "control.rejected"); d.Reason != approval.ReasonDigestMissing {
 			t.Errorf("%s, %s, without a digest: %+v", tool.Name, hook, d)
 		}
 		r.expect(respond(data), "control.accepted attention.answered attention.resolved")

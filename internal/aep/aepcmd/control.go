@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/publish"
 	"github.com/sluice-relay/sluice/internal/aep/aepclient/sessions"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -295,7 +296,7 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 		return cli.Exit(`control: your answer was not applied, because the question is for other people; `+
 			`"sluice control cancel" can still stop the session`, exitRejected)
 	case r.Withheld:
-		return cli.Exit("control: your answer was not applied, because "+aep.ErrTextWithheld.Error(), exitRejected)
+		return cli.Exit("control: your answer was not applied, because "+approval.ErrTextWithheld.Error(), exitRejected)
 	case r.Differs:
 		return cli.Exit(questionDiffers, exitRejected)
 	case r.Decision == publish.Rejected && r.Reason == "invalid" && o.Type == publish.TypeRespond: // no detail

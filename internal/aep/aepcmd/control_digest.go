@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
-// questionDiffers explains aep.ReasonQuestionDiffers.
+// questionDiffers explains approval.ReasonQuestionDiffers.
 const questionDiffers = "control: your answer was not applied, because the relay holds a text for this question " +
 	"that the agent did not ask; somebody may have forged it. Read and answer the question in the agent's own window"
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 	"github.com/sluice-relay/sluice/internal/aep/control"
 	"github.com/sluice-relay/sluice/internal/aep/hub"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -162,7 +163,7 @@ func (r *Record) respond(g *auth.Grant, command *aep.Event, a Answer) error {
 		return err
 	}
 	if checked.Option != optionDeny && hides(g.Capture, r.Capture) { // the digest may be guessed, or another reader's
-		return aep.ErrTextWithheld
+		return approval.ErrTextWithheld
 	}
 	a.Option, a.Text = checked.Option, checked.Text
 	if len(a.Text) > maxAnswerBytes {
@@ -195,7 +196,7 @@ func hides(ceiling aep.Ceiling, capture string) bool {
 
 // reject returns a control.rejected, whose position it takes from the record.
 func (r *Record) reject(act Act, why error) event {
-	reason, attribute := aep.RejectionOf(why)
+	reason, attribute := approval.RejectionOf(why)
 	if errors.Is(why, errClosed) {
 		attribute = aep.ReasonQuestionClosed
 	}

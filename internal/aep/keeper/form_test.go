@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 	"github.com/sluice-relay/sluice/codec/form"
 )
 
@@ -58,7 +58,7 @@ func TestAFormIsAllowedWithFittingValues(t *testing.T) {
 		q := n.open("k", asked)
 		n.command("ada", allow(q), "invalid")
 		n.command("ada", allowWith(q, "121"), "invalid")
-		n.command("phone", allowWith(q, "80"), aep.ReasonTextWithheld)
+		n.command("phone", allowWith(q, "80"), approval.ReasonTextWithheld)
 		wantParts(t, n.events("k")[3].text, `field \"euros\" must be a number from 1 to 120`)
 		n.want("k", "open", asked)
 

@@ -2,6 +2,7 @@ package arch
 
 import (
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,8 +15,9 @@ func TestClientBuildsOnlyItsWebSocketLibrary(t *testing.T) {
 	if err != nil || !strings.Contains(string(out), client) {
 		t.Fatalf("go list: %v\n%s", err, out)
 	}
+	codecs := []string{module + "/codec/approval", module + "/codec/digest", module + "/codec/form"}
 	for name := range strings.FieldsSeq(string(out)) {
-		if !within(name, client) && name != module+"/codec/digest" && name != module+"/codec/form" && !within(name, "github.com/coder/websocket") {
+		if !within(name, client) && !slices.Contains(codecs, name) && !within(name, "github.com/coder/websocket") {
 			t.Errorf("an importer of engine/client builds %s", name)
 		}
 	}

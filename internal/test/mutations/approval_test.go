@@ -9,12 +9,14 @@ const looseUnmarshal = "looseUnmarshal"
 var approvalTrials = []trial{
 	{"codec/aep", "^Test(Asked|Wording)", map[string][]mutation{
 		"codec/aep/capture.go": {{"ceiling at the question's level", "isSet && «limit < l»\n", "limit <= l"}},
-		"codec/aep/asked.go": {
-			{"every digest", "«!slices.Contains(q.digests, d)»", "false"},
+		"codec/approval/approval.go": {
+			{"every digest", "«!slices.Contains(p.Digests, d)»", "false"},
 			{"no digests", "«len(digests) > 0»", "true"},
-			{"stated ceiling", "«stated.Hides(q.level)»", "stated.Hides(q.level) && false"},
+			{"stated ceiling", "«limit < slices.Index(Levels, p.Level)»", "false"},
+			{"unknown ceiling", "«limit < 0»", "false"},
+		},
+		"codec/aep/asked.go": {
 			{"known ceiling", "«ceiling.Hides(q.level)»", "false"},
-			{"unknown ceiling", "if «!ok» {", "!ok && false"},
 			{"level of the question", "q.level = «e.ContentLevel()»", "q.level"},
 			{"Allow with a text", "«a.Option == optionAllow» ||", "false"},
 			{"wider grant with a text", `|| «q.Kind == "permission"»`, "false"},
@@ -61,8 +63,8 @@ var approvalTrials = []trial{
 			{"refusal with any digest", "if «q.refuses(a.Option)» &&", "false"},
 			{"only a refusal with any digest", "«option == q.Refusal»", "true"},
 			{"refusal with values", "«len(a.Values) == 0»", "true"},
-			{"sender who was not asked", "«!slices.Contains(q.From, grant)»", "false"},
 		},
+		"codec/approval/approval.go": {{"sender who was not asked", "«!slices.Contains(from, grant)»", "false"}},
 		"internal/adapter/hooks/claude_forms.go": {
 			{"confirmation with a text", `«a.Option == "accept"» &&`, "false"},
 		},

@@ -21,6 +21,7 @@ const (
 const (
 	clientSuite  = "internal/test/clients"
 	goClient     = "engine/client/"
+	goChecks     = "codec/approval/approval.go"
 	jsClient     = "engine/client/js/client.mjs"
 	pythonClient = "engine/client/python/sluice_client/"
 )
@@ -32,13 +33,13 @@ var clientMutations = map[string][]struct {
 	mutation
 }{
 	"go": {
-		{goClient + "answer.go", checksDigests, mutation{"digest", "«d != q.digest»", "false"}},
-		{goClient + "answer.go", checksDigests, mutation{"withheld text", "«level < slices.Index(levels, q.Capture)»", "false"}},
+		{goChecks, checksDigests, mutation{"digest", "«!slices.Contains(p.Digests, d)»", "false"}},
+		{goChecks, checksDigests, mutation{"withheld text", "«limit < slices.Index(Levels, p.Level)»", "false"}},
 		{goClient + "answer.go", checksDigests, mutation{"Allow with a text", `«a.Allowed && a.Text != ""»`, "false"}},
-		{goClient + "answer.go", checksDigests, mutation{"no digests", "«len(digests) > 0»", "true"}},
+		{goChecks, checksDigests, mutation{"no digests", "«len(digests) > 0»", "true"}},
 		{goClient + "answer.go", checksDigests, mutation{"only a denial with any digest", `«a.Option != "deny"» ||`, "false"}},
 		{goClient + "command.go", sendsDigests, mutation{"digest that is sent", "«[]string{sum}»", "[]string{sum}[:0]"}},
-		{goClient + "answer.go", checksSenders, mutation{"sender", "«!slices.Contains(q.From, command.By)»", "false"}},
+		{goChecks, checksSenders, mutation{"sender", "«!slices.Contains(from, grant)»", "false"}},
 		{goClient + "link.go", checksSenders, mutation{"type of the frame before", `«previous.text("type") == "sender"»`, "true"}},
 		{goClient + "link.go", checksSenders, mutation{"id of the frame before", `«previous.text("id") == command.Event.ID»`, "true"}},
 	},

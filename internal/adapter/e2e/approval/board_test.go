@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 	"github.com/sluice-relay/sluice/internal/aep/board"
 	"github.com/sluice-relay/sluice/internal/testrig/fixture"
 	"github.com/sluice-relay/sluice/internal/testrig/nodetest"
@@ -139,8 +140,8 @@ func TestBoardStatesTheCeilingThatHidesAText(t *testing.T) {
 
 	r := w.ask(byAsk, "metadata", onBoard)
 	a := r.tap(allow)
-	if r.end(a) == allow || !strings.Contains(a.result, aep.ReasonTextWithheld) {
-		r.fail("Allow is not rejected as %s", aep.ReasonTextWithheld)
+	if r.end(a) == allow || !strings.Contains(a.result, approval.ReasonTextWithheld) {
+		r.fail("Allow is not rejected as %s", approval.ReasonTextWithheld)
 	}
 
 	r = w.ask(byAsk, "full", onBoard)

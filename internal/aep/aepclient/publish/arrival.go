@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 	"github.com/sluice-relay/sluice/codec/exactjson"
 	"github.com/sluice-relay/sluice/internal/client"
 )
@@ -47,9 +48,9 @@ func rejectionOf(m *message) (r rejection) {
 	var attributes map[string]json.RawMessage
 	_ = json.Unmarshal(m.text, &attributes) // it was decoded before
 	_ = exactjson.Unmarshal(m.Data, &r)
-	r.notAsked = stringOf(attributes[aep.AttrReason]) == aep.ReasonNotAsked
-	r.differs = stringOf(attributes[aep.AttrReason]) == aep.ReasonQuestionDiffers
-	r.withheld = stringOf(attributes[aep.AttrReason]) == aep.ReasonTextWithheld
+	r.notAsked = stringOf(attributes[aep.AttrReason]) == approval.ReasonNotAsked
+	r.differs = stringOf(attributes[aep.AttrReason]) == approval.ReasonQuestionDiffers
+	r.withheld = stringOf(attributes[aep.AttrReason]) == approval.ReasonTextWithheld
 	return r
 }
 

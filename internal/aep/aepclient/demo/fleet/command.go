@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 	"github.com/sluice-relay/sluice/codec/exactjson"
 )
 
@@ -177,7 +178,7 @@ func (a *agent) respond(c *command, s *scope) (reason, detail string, follow []t
 	}
 	given, err := q.rules.Check(c.text, c.sender, aep.NoCeiling)
 	if err != nil {
-		reason, c.rejection = aep.RejectionOf(err)
+		reason, c.rejection = approval.RejectionOf(err)
 		return reason, err.Error(), nil
 	}
 	if wrong := q.checkForm(given); wrong != "" {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/approval"
 )
 
 // wantBy is want for events that name a sender, or for "" none.
@@ -33,7 +34,7 @@ func TestAnswersAreCheckedAndNameTheirSender(t *testing.T) {
 	}
 	r.sender = "bob"
 	respond("c1", data("prompt", "git log"))
-	if e := r.wantBy("bob", "control.rejected")[0]; !strings.Contains(e.text, `"`+aep.AttrReason+`":"`+aep.ReasonQuestionDiffers+`"`) {
+	if e := r.wantBy("bob", "control.rejected")[0]; !strings.Contains(e.text, `"`+aep.AttrReason+`":"`+approval.ReasonQuestionDiffers+`"`) {
 		t.Errorf("%s", e.text)
 	}
 	respond("c2", q.Data)
@@ -93,7 +94,7 @@ func TestOnlyAClearAnswerToTheShownTextAllows(t *testing.T) {
 		r.wantBy("bob", "control.rejected")
 	}
 	r.send(typeRespond, "blind", q.Session, q.ID, `{"answer":{"option":"allow"}`+strings.Replace(unseen, "full", "metadata", 1)+`}`)
-	if e := r.wantBy("bob", "control.rejected")[0]; !strings.Contains(e.text, aep.ReasonTextWithheld) {
+	if e := r.wantBy("bob", "control.rejected")[0]; !strings.Contains(e.text, approval.ReasonTextWithheld) {
 		t.Errorf("%s", e.text)
 	}
 	r.send(typeRespond, "denial", q.Session, q.ID, `{"answer":{"option":"deny"}`+unseen+`}`)
