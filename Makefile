@@ -395,7 +395,7 @@ client-js: ## generate engine/client/js/client.mjs from its sources (needs Node,
 check-js: ## lint the JavaScript and check its types (needs Node, npm)
 	.ci/check-js
 
-PYTHON_CODE := engine/client/python internal/test/clients/drivers/driver.py docs/examples .ci/packaging/wheel bench/usersload/clients/main.py
+PYTHON_CODE := engine/client/python internal/test/clients/drivers/driver.py docs/examples .ci/packaging/wheel
 
 .PHONY: check-py
 check-py: ## lint the Python client and examples and check their types (needs Python or micromamba)

@@ -41,13 +41,6 @@ bench-distance: build peers ## measure slow disks, a distant NATS and far links 
 bench-age: build nats-peer ## measure a full history beside an empty one, full buffers, a cold file and an idle relay (6 minutes, 3 GB)
 	bin/sluicebench age $(COMMON) --rounds $(ROUNDS)
 
-# Puts Node and Python on a command's PATH, as far as they can be installed.
-WITH_RUNTIMES = $$(for script in .ci/node .ci/python; do $$script true >&2 && echo $$script; done)
-
-.PHONY: bench-users
-bench-users: build peers peer-clients ## measure a quiet relay, large events and the clients, with the settings of init and up (6 minutes)
-	$(WITH_RUNTIMES) bin/sluicebench users $(COMMON) --rounds $(ROUNDS)
-
 .PHONY: bench-short-return
 bench-short-return: build peers
 	$(RETURN) --rounds 1 --consumers 4000 --away 5s --spread 2s --limit 20s --cases away,restart --only sluice --only nats --only centrifugo
@@ -67,7 +60,7 @@ bench-variants: build peers ## both loads of "make bench", and the relay without
 	$(FLEET) --only usual,variants
 
 .PHONY: bench-fleet-all
-bench-fleet-all: build peers ## "make bench-variants", and the forms in memory, Bun with compression and a flood
+bench-fleet-all: build peers ## "make bench-variants", and the forms in memory and Bun with compression
 	$(FLEET) --only '*'
 
 RETURN = bin/sluicebench return $(COMMON)
@@ -79,27 +72,19 @@ RETURN_FLAGS ?=
 bench-return: build peers ## measure 10,000 subscribers that come back at once, a pause in a flood, and returns over large events and slow links, beside NATS and Centrifugo (10 to 25 minutes)
 	$(RETURN) --rounds $(ROUNDS) $(RETURN_FLAGS)
 
-# These need no flags of their own.
-SMALL_BENCHES := $(addprefix bench-,neighbours serial board otlp cursors loops compress tokens admin)
-
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
 bench-all: ## run every benchmark but bench-guest (more than an hour)
-	$(MAKE) -j1 -k bench-table bench-latency bench-distance bench-age bench-users bench-fleet-all bench-return bench-suite bench-peers bench-tls bench-history bench-node bench-chat $(SMALL_BENCHES) \
-		bench-approvals bench-grants bench-aepws bench-ahead bench-firehose bench-sync
+	$(MAKE) -j1 -k bench-table bench-latency bench-distance bench-age bench-fleet-all bench-return bench-suite \
+		bench-tls bench-node bench-chat bench-serial bench-approvals bench-aepws bench-firehose
 
 .PHONY: bench-suite
-bench-suite: build rivals ## measure the AEP scenarios beside floors and rivals (13 minutes)
+bench-suite: build rivals ## measure the AEP scenarios beside the floors
 	bin/sluicebench run $(COMMON) --revision '$(REVISION)' --rounds $(ROUNDS) $(ONLY:%=--only '%')
 
-.PHONY: $(SMALL_BENCHES)
-$(SMALL_BENCHES): bench-%: build
-	bin/sluicebench $* $(COMMON) --rounds $(ROUNDS)
-
-bench-serial: ## measure the CPU of an event in steps that only one core can do (3 minutes)
-bench-neighbours: ## measure what one noisy fleet costs the others (3 minutes)
-bench-board: ## measure viewers of the session list (3 minutes)
-bench-otlp: ## measure the intake of OpenTelemetry (40 seconds)
+.PHONY: bench-serial
+bench-serial: build ## measure the CPU of an event in steps that only one core can do (3 minutes)
+	bin/sluicebench serial $(COMMON) --rounds $(ROUNDS)
 
 # CHAT_FLAGS='--base-tree DIR' compares the AI SDK's chat with that of another checkout.
 CHAT_FLAGS ?=
@@ -113,26 +98,8 @@ chat-packages:
 	.ci/node npm install --prefix $(CHAT_PACKAGES) --no-save --ignore-scripts --no-audit --no-fund --loglevel=error \
 		$$(.ci/npm-examples | grep -E '^(ai|@ag-ui/client|rxjs|zod)@')
 
-.PHONY: bench-history
-bench-history: build $(NATS)
-	bin/sluicebench history --nats '$(NATS)' $(COMMON) --rounds $(ROUNDS)
-	$(MAKE) bench-restart
-
-# The base is the previous release, where internal/testrig/released keeps it. Neither relay has
-# profile-guided optimization. RESTART_FLAGS='--size 64MiB --large-size 640MiB' is quicker.
-RESTART_BASE ?= bench/out/released/03a7febe760445cad7fcbab98e940d08cc9644a8-$(shell $(GO) env GOOS)-$(shell $(GO) env GOARCH)/sluice
-RESTART_FLAGS ?=
-
-.PHONY: bench-restart
-bench-restart: ## measure starting on histories of 1 and 10 GiB, the last part of bench-history
-	test -x '$(RESTART_BASE)' || $(GO) test -count=1 -v -run TestProgramBuilds ./internal/testrig/released
-	$(GO) build -pgo=off -o bin/sluice-plain ./cmd/sluice
-	$(GO) build -o bin/sluicebench ./cmd/sluicebench
-	bin/sluicebench restart --relay bin/sluice-plain --base '$(RESTART_BASE)' $(COMMON) --rounds $(ROUNDS) $(RESTART_FLAGS)
-
-.PHONY: bench-ahead
-bench-ahead: build
-	bin/sluicebench ahead $(COMMON)
+# Puts Node and Python on a command's PATH, as far as they can be installed.
+WITH_RUNTIMES = $$(for script in .ci/node .ci/python; do $$script true >&2 && echo $$script; done)
 
 # APPROVALS_FLAGS='-bench Wake/file' chooses benchmarks, and -kept.records the size of the last.
 APPROVALS_FLAGS ?=
@@ -142,10 +109,6 @@ bench-approvals: build $(NATS) ## measure kept questions with a file, with NATS 
 	$(WITH_NATS) SLUICE_BIN='$(CURDIR)/bin/sluice' $(WITH_RUNTIMES) \
 		$(GO) test -run '^$$' -bench . -benchtime 2s -timeout 30m ./internal/aep/e2e/keptfaults $(APPROVALS_FLAGS)
 
-.PHONY: bench-grants
-bench-grants:
-	$(MAKE) microbench PKG=./internal/aep/aepserver BENCH=GrantFanout
-
 CENTRIFUGO_VERSION := v6.9.1
 BUN_VERSION        := 1.5.0
 PEERS ?= bin/peers
@@ -154,18 +117,6 @@ PEERS ?= bin/peers
 peers: bun nats-peer ## install NATS, Centrifugo and Bun in bin/peers (Bun needs npm)
 	$(GO) version -m '$(PEERS)/centrifugo' 2>/dev/null | grep -q 'centrifugo/v6[[:space:]]$(CENTRIFUGO_VERSION)[[:space:]]' || \
 		GOBIN='$(abspath $(PEERS))' $(GO) install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO_VERSION) || echo 'could not install Centrifugo'
-
-# .ci/check-js reads this line. The peer's client for Go is in go.mod.
-PEER_CLIENTS_JS := @nats-io/transport-node@3.5.0 @nats-io/jetstream@3.5.0 centrifuge@5.8.0
-NATS_PY_VERSION := 2.15.0
-
-.PHONY: peer-clients
-peer-clients:
-	npm install --prefix '$(PEERS)/clients' --no-save --ignore-scripts --no-audit --no-fund --loglevel=error $(PEER_CLIENTS_JS) || \
-		echo "could not install the peers' clients for Node"
-	test -d '$(PEERS)/clients/python/nats_py-$(NATS_PY_VERSION).dist-info' || \
-		.ci/python python3 -m pip install -q --retries 1 --upgrade --target '$(PEERS)/clients/python' nats-py==$(NATS_PY_VERSION) || \
-		echo 'could not install nats-py'
 
 .PHONY: peer-settings
 peer-settings:
@@ -179,17 +130,9 @@ nats-peer: peer-settings
 bun: peer-settings
 	npm install --prefix '$(PEERS)' --no-save --no-audit --no-fund bun@$(BUN_VERSION) || echo 'could not install Bun'
 
-.PHONY: bench-peers
-bench-peers: build peers ## send one stream through the relay, NATS, Centrifugo and Bun (4 minutes)
-	bin/sluicebench peers $(COMMON) --rounds $(ROUNDS)
-
 .PHONY: bench-tls
 bench-tls: build bun ## compare TLS in the relay with nginx in front and with Bun (4 minutes)
 	bin/sluicebench tls $(COMMON) --rounds $(ROUNDS)
-
-.PHONY: bench-sync
-bench-sync: build ## measure the encrypted sync relay and its device (7 minutes)
-	bin/sluicebench sync $(COMMON)
 
 .PHONY: bench-firehose
 bench-firehose: build rivals ## measure the repository event stream (5 minutes)
@@ -217,32 +160,25 @@ bench-quick: build rivals chat-packages ## check that the benchmark suite runs; 
 	bin/sluicebench latency --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench distance --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench age --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
-	$(WITH_RUNTIMES) bin/sluicebench users --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench fleet --quick --only '*' --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
-	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench return --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench node --consumers 200 --out '$(BENCH_OUT)/quick'
 	bin/sluicebench serial --quick --out '$(BENCH_OUT)/quick'
-	bin/sluicebench neighbours --quick --out '$(BENCH_OUT)/quick'
-	bin/sluicebench board --quick --out '$(BENCH_OUT)/quick'
 	.ci/node bin/sluicebench chat --quick --packages $(CHAT_PACKAGES) --out '$(BENCH_OUT)/quick'
-	bin/sluicebench otlp --quick --out '$(BENCH_OUT)/quick'
-	bin/sluicebench sync --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench firehose --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench aepws --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench tls --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 
 .PHONY: test-rivals
-test-rivals: ## vet and test the rivals
+test-rivals: ## vet and test the floors
 	cd bench/rivals && $(GO) vet ./... && $(GO) test -timeout $(TIMEOUT) ./...
 
 .PHONY: microbench
 microbench: ## run the functions' own benchmarks matching BENCH
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -benchtime $(BENCHTIME) -timeout $(TIMEOUT) $(PKG)
 
-# A module of its own, to keep their dependencies out of the relay's go.mod.
 .PHONY: rivals
-rivals: ## build bin/benchrivals, the servers that the suite compares with
+rivals: ## build bin/benchrivals, the floors that the benchmarks compare with
 	cd bench/rivals && $(GO) build -o ../../bin/benchrivals .
 
 # Both revisions are measured by the same command on the same machine.

@@ -3,7 +3,6 @@
 // [Benchmark] measures the cost of a delivery beside the aep surface's,
 // acknowledged events per second with and without group commit, the cost of
 // heartbeats, and the speed of a long replay and its effect on live subscribers.
-// [Ahead] publishes faster than the disk.
 //
 // Package load holds the many subscribers. Publishers that check their
 // acknowledgements, and the reader of a replay, have a connection each.

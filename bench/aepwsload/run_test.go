@@ -54,14 +54,6 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// Covers R730, R732.
-func TestPublisherThatRunsAheadAndHalfClosesGetsEveryAnswer(t *testing.T) {
-	run, err := measure(t, Ahead(2000))
-	if err != nil || !strings.Contains(run.Markdown(), "| 2000 events") {
-		t.Fatalf("%+v, %v", run, err)
-	}
-}
-
 // TestRunFails: a relay that refuses, or whose log keeps too little, is an error,
 // not a figure.
 func TestRunFails(t *testing.T) {

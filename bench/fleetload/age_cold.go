@@ -14,10 +14,11 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/restartload"
 	"github.com/sluice-relay/sluice/bench/results"
 	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/bench/server"
+	relayclient "github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/testrig/relaytest"
 )
 
 // coldReads is what was read during one operation on a cold file.
@@ -81,7 +82,7 @@ func recordCold(t *runner.Trial, name string, operation func() (int64, error)) e
 
 // stopWhenReady stops a relay that has just started.
 func stopWhenReady(ctx context.Context, s *server.Server) error {
-	_, err := restartload.AwaitReady(ctx, s)
+	err := awaitReady(ctx, s)
 	return errors.Join(err, s.StopChecked())
 }
 
@@ -106,8 +107,10 @@ func startCold(ctx context.Context, t *runner.Trial) error {
 		return err
 	}
 	return recordCold(t, coldStart, func() (int64, error) {
-		_, err := restartload.Start(ctx, s)
-		if err != nil {
+		if err := s.StartAgain(ctx); err != nil {
+			return 0, err
+		}
+		if err := awaitReady(ctx, s); err != nil {
 			return 0, err
 		}
 		return load.ActivityOf(s.PID()).ReadBytes, nil
@@ -116,7 +119,7 @@ func startCold(ctx context.Context, t *runner.Trial) error {
 
 func scanCold(ctx context.Context, t *runner.Trial) error {
 	s := t.Server
-	if _, err := restartload.AwaitReady(ctx, s); err != nil {
+	if err := awaitReady(ctx, s); err != nil {
 		return err
 	}
 	if err := awaitCalm(ctx, s); err != nil {
@@ -142,4 +145,17 @@ func scanCold(ctx context.Context, t *runner.Trial) error {
 		_, err = io.Copy(io.Discard, response.Body)
 		return load.ActivityOf(s.PID()).ReadBytes - before.ReadBytes, err
 	})
+}
+
+// awaitReady waits until a relay has recovered its history.
+func awaitReady(ctx context.Context, s *server.Server) error {
+	for {
+		res, err := relaytest.Get(s.Addr, "/readyz", time.Minute)
+		if err == nil && res.Status == http.StatusOK {
+			return nil
+		}
+		if err := errors.Join(err, s.CheckLog(), relayclient.Pause(ctx, 10*time.Millisecond)); err != nil {
+			return err
+		}
+	}
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/restartload"
 	"github.com/sluice-relay/sluice/bench/results"
 	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/bench/server"
@@ -76,7 +75,7 @@ type rowWriter struct {
 
 // newRowWriter waits until the relay is ready, and connects. Each fleet begins with that session.
 func newRowWriter(ctx context.Context, t *runner.Trial, session int) (*rowWriter, error) {
-	if _, err := restartload.AwaitReady(ctx, t.Server); err != nil {
+	if err := awaitReady(ctx, t.Server); err != nil {
 		return nil, err
 	}
 	e, err := newEvents(Shape{Agents: ageFleets * fleetSessions, Teams: ageFleets})
@@ -216,7 +215,7 @@ func awaitCalm(ctx context.Context, s *server.Server) error {
 
 // idle measures idleAlone, and then idleSubscribed.
 func (a *aging) idle(ctx context.Context, t *runner.Trial) error {
-	if _, err := restartload.AwaitReady(ctx, t.Server); err != nil {
+	if err := awaitReady(ctx, t.Server); err != nil {
 		return err
 	}
 	if err := a.watchIdle(ctx, t, idleAlone); err != nil {

@@ -33,7 +33,6 @@ type share struct {
 	Addr, Cert string
 	Shape      Shape
 	SigningKey []byte // if each consumer has a signed token
-	Noisy      bool   // one fleet is not measured, and clients neither compress nor ping
 	Index, Of  int
 
 	Uncompressed bool // no consumer offers compression
@@ -47,7 +46,6 @@ type order struct {
 	Start         time.Time
 	Settle        time.Duration
 	Drain         time.Duration
-	Linger        time.Duration
 	Bound         time.Duration // as in load.Script
 	Profile       string        // file for a CPU profile of the first process, "" for none
 }
@@ -126,7 +124,7 @@ func (s share) members() (members []load.Member, err error) {
 }
 
 // likeRealClients reports whether consumers offer compression and agents ping.
-func (s share) likeRealClients() bool { return s.Form == Deployed && !s.Noisy }
+func (s share) likeRealClients() bool { return s.Form == Deployed }
 
 // member returns a connection with its team's token, if the form has any.
 func (s share) member(r role) load.Member {
@@ -140,9 +138,6 @@ func (s share) member(r role) load.Member {
 func (s share) memberWith(r role, token string) load.Member {
 	m := s.Shape.member(r, s.Form.isDeployed())
 	s.Form.contestant(s.Server).dialect.greet(&m, r, token)
-	if s.Noisy && r.team == noisyTeam {
-		m.Categories = 0
-	}
 	mayCompress := s.likeRealClients() && !s.Uncompressed
 	if mayCompress && m.Kind == load.WebSocket && r.deflate != load.NoDeflate {
 		m.Request = append(bytes.TrimSuffix(m.Request, []byte("\r\n")), deflateOffer+"\r\n"...)
@@ -168,7 +163,6 @@ func trusting(certFile string) (*tls.Config, error) {
 
 func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) (_ *load.Tally, err error) {
 	script := load.Script{First: o.First, Events: make([]load.Cue, o.Events), Rate: o.Rate, Start: o.Start, Settle: o.Settle, Drain: o.Drain}
-	script.Linger = o.Linger
 	script.Bound = o.Bound
 	script.Gather = o.AskEvery != 0 // an overload of the server may be one of the client too
 	e.askEvery = o.AskEvery

@@ -6,17 +6,13 @@
 // server, measures fixed rates, and searches for the highest rate at which routine events and
 // questions stay within their limits. A deployed server then gets an [Overload]. The form
 // [Streams] has agents that send text, each to two viewers, and [Distant] adds a slow disk and
-// a second fleet to that. One step at a [Large] size and, on request, the first row of the
-// [Table] are measured once.
+// a second fleet to that. One step at a [Large] size is measured once.
 //
 // The steps of a round are a [Curve], and all curves are the [Results]. The samples are made
 // from those, for a live run as for a file that [Upgrade] reads.
 //
 // [Held] searches the same loads under one bound for all events, and then confirms the rate in a
 // long step. [Headline] sends one event at a time to all consumers, and [Audience] adds their memory.
-//
-// [Fleet.Neighbours] gives each team its own fleet in a relay as it is deployed. One fleet
-// disturbs the relay, and a probe in the calling process times what the others get.
 //
 // [Serial] profiles the relay under the same events and subscriptions, and adds up
 // the steps that only one core can do.
@@ -25,9 +21,7 @@
 // streams. It also counts the disk's requests for a cold file, and an idle relay's wake-ups,
 // and times a garbage collection with full replay buffers.
 //
-// [Board] measures viewers of the session list. It runs in one process.
-//
-// [Return] measures readers that all come back at once. It runs in one process too,
+// [Return] measures readers that all come back at once. It runs in one process,
 // with a goroutine for each reader, because each retries and resumes by itself. Two of its cases
 // are a [Backlog]: readers that pause in a flood, and readers that have missed large events.
 // Each gets a new server, so that the peak of memory is the case's own.

@@ -12,15 +12,13 @@ import (
 )
 
 const (
-	// floodLabel is the part that measures the first row of the Table.
-	floodLabel = "flood"
 	// fanOutLabel is the manual's name for the form Deployed.
 	fanOutLabel = "fan-out"
 	// usualLabel stands for the parts that run if none is selected.
 	usualLabel = "usual"
 )
 
-// Fleet has the sizes of the benchmarks "fleet" and "neighbours".
+// Fleet has the sizes of the benchmark "fleet".
 type Fleet struct {
 	Client []string // the command that runs Client
 
@@ -40,9 +38,9 @@ type Fleet struct {
 	// that follows every search of the teams and the streams.
 	Overload bool
 
-	// Only selects parts: servers, forms, "usual", "variants", "large", "flood", or patterns
+	// Only selects parts: servers, forms, "usual", "variants", "large", or patterns
 	// (path.Match) of SERVER-FORM. None means "usual": the deployed forms without bun-deflate
-	// and the variants, and "large". For Neighbours it names rows, and none means all.
+	// and the variants, and "large".
 	Only []string
 
 	// ClientProfiles is a directory for the client's CPU profiles, "" for none.
@@ -72,10 +70,7 @@ func (f *Fleet) budget(round int) time.Duration {
 // longStep is the length of an overload, and of the step of Large.
 func (f *Fleet) longStep() time.Duration { return 2 * f.Step }
 
-// floodStep is long enough for its questions.
-func (f *Fleet) floodStep() time.Duration { return 3 * f.Step }
-
-// usualRate is what the fleets publish while one of them is noisy.
+// usualRate is the rate of the step of Large.
 func (f *Fleet) usualRate() float64 {
 	if len(f.Rates) > 0 {
 		return f.Rates[0]
@@ -101,14 +96,11 @@ func (f Fleet) Benchmark() (runner.Benchmark, error) { return f.benchmarkInto(&R
 
 // benchmarkInto returns a benchmark that records its steps in r.
 func (f Fleet) benchmarkInto(r *Results) (b runner.Benchmark, err error) {
-	selected, withFlood, err := f.plan()
+	selected, err := f.plan()
 	if err != nil {
 		return b, err
 	}
 	shape, connections := shapeOf(f.Consumers), 0
-	if withFlood {
-		connections = shape.connections()
-	}
 	for _, s := range selected {
 		connections = max(connections, s.shape.connections())
 	}
@@ -117,7 +109,6 @@ func (f Fleet) benchmarkInto(r *Results) (b runner.Benchmark, err error) {
 		return b, err
 	}
 	*r = Results{Shape: shape, Streams: streamsOf(f.Consumers), Clients: f.Clients, Step: f.Step}
-	r.Flood = Table{Shape: shape, Step: f.floodStep()}
 	b = runner.Benchmark{Layout: r.layout(), Rounds: f.Rounds, Finish: r.finish}
 	for _, s := range selected {
 		if s.large {
@@ -130,13 +121,6 @@ func (f Fleet) benchmarkInto(r *Results) (b runner.Benchmark, err error) {
 		}
 		l := &b.Loads[len(b.Loads)-1]
 		l.Servers = append(l.Servers, s.spec())
-	}
-	if withFlood {
-		for _, a := range acts[:2] { // calmAct and floodAct
-			l := r.Flood.load(&f, a)
-			l.Once = true
-			b.Loads = append(b.Loads, l)
-		}
 	}
 	return b, nil
 }
@@ -162,9 +146,9 @@ func (r *Results) playing(like setup) func(context.Context, *runner.Trial) error
 }
 
 // plan checks the options and returns the parts that they select. Large has no shape yet.
-func (f *Fleet) plan() (selected []setup, withFlood bool, err error) {
+func (f *Fleet) plan() (selected []setup, err error) {
 	if err := f.check(); err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	used := map[string]bool{}
 	wants := func(usual bool, names ...string) bool {
@@ -202,7 +186,6 @@ func (f *Fleet) plan() (selected []setup, withFlood bool, err error) {
 			selected = append(selected, s)
 		}
 	}
-	withFlood = wants(false, floodLabel)
 	var names []string
 	for _, s := range slices.Concat(deployedServers, plainServers) {
 		if !slices.Contains(names, s.name) {
@@ -211,9 +194,9 @@ func (f *Fleet) plan() (selected []setup, withFlood bool, err error) {
 	}
 	for _, pattern := range f.Only {
 		if !used[pattern] {
-			return nil, false, fmt.Errorf("%w: no part matches %q: name usual, variants, fan-out, streams, distant, large, plain, tls, flood, or one of %s, alone or as SERVER-FORM",
+			return nil, fmt.Errorf("%w: no part matches %q: name usual, variants, fan-out, streams, distant, large, plain, tls, or one of %s, alone or as SERVER-FORM",
 				runner.ErrOptions, pattern, strings.Join(names, ", "))
 		}
 	}
-	return selected, withFlood, nil
+	return selected, nil
 }

@@ -78,7 +78,7 @@ func reportHas(t *testing.T, run *results.Run, texts ...string) {
 func TestQuickRun(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	f, o := quickFleet(t, dir, "usual", "variants", "plain", "tls", "flood")
+	f, o := quickFleet(t, dir, "usual", "variants", "plain", "tls")
 	run, r, err := runFleet(t.Context(), t, f, o)
 	if err != nil {
 		t.Fatal(err)
@@ -119,11 +119,8 @@ func TestQuickRun(t *testing.T) {
 	if large := r.Large.Curves; len(large) != 2 || !large[0].Fixed[0].complete() || r.Large.Shape.consumers() != 400 || large[1].Note == "" {
 		t.Errorf("the large step: %+v", r.Large)
 	}
-	if rows := r.Flood.Rows; len(rows) != 2 || !rows[0].Usual.complete() || rows[1].Alone == 0 || rows[1].Fault != "" {
-		t.Errorf("the flood: %+v", rows)
-	}
 
-	reportHas(t, run, "| Teams at 1000 | Sluice |", "| Streams at 1000 | Sluice |", "## The largest size", "One fleet floods", "is not installed")
+	reportHas(t, run, "| Teams at 1000 | Sluice |", "| Streams at 1000 | Sluice |", "## The largest size", "is not installed")
 	if err := run.Write(dir, "fleet", "fleet"); err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +176,7 @@ func TestTheStepsFitTheirTime(t *testing.T) {
 	for only, limit := range map[string]time.Duration{usualLabel: 13 * time.Minute, variantsLabel: 5 * time.Minute} {
 		f := Standard
 		f.Only = []string{only}
-		selected, _, err := f.plan()
+		selected, err := f.plan()
 		var sum time.Duration
 		for _, part := range selected {
 			if part.large {
@@ -207,8 +204,8 @@ func TestOnlySelectsParts(t *testing.T) {
 		"variants": "sluice-sse-deployed sluice-gzip-deployed sluice-deployed sluice-streams",
 		"usual,variants": "sluice-delay-deployed sluice-sse-deployed sluice-gzip-deployed sluice-deployed nats-deployed centrifugo-deployed bun-delay-deployed " +
 			"sluice-delay-streams sluice-streams nats-streams centrifugo-streams bun-delay-streams sluice-delay-distant sluice-delay-large bun-delay-large",
-		"bun*-tls,flood": "bun-delay-tls bun-tls flood",
-		"deployed":       "sluice-delay-deployed sluice-sse-deployed sluice-gzip-deployed sluice-deployed nats-deployed centrifugo-deployed bun-delay-deployed bun-deflate-deployed",
+		"bun*-tls": "bun-delay-tls bun-tls",
+		"deployed": "sluice-delay-deployed sluice-sse-deployed sluice-gzip-deployed sluice-deployed nats-deployed centrifugo-deployed bun-delay-deployed bun-deflate-deployed",
 		"": "sluice-delay-deployed nats-deployed centrifugo-deployed bun-delay-deployed " +
 			"sluice-delay-streams nats-streams centrifugo-streams bun-delay-streams sluice-delay-distant sluice-delay-large bun-delay-large",
 		"streams":          "sluice-delay-streams sluice-streams nats-streams centrifugo-streams bun-delay-streams",
@@ -218,13 +215,10 @@ func TestOnlySelectsParts(t *testing.T) {
 	} {
 		o := Quick
 		o.Only = strings.Fields(strings.ReplaceAll(only, ",", " "))
-		selected, withFlood, err := o.plan()
+		selected, err := o.plan()
 		var got []string
 		for _, s := range selected {
 			got = append(got, s.label())
-		}
-		if withFlood {
-			got = append(got, floodLabel)
 		}
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%s: %v, %v; want %s", only, got, err, want)

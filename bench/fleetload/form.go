@@ -125,12 +125,8 @@ func (s setup) spec() server.Spec {
 		loops := max(runtime.NumCPU()-s.options.Clients, 1)
 		spec.Env = []string{fmt.Sprint("SLUICE_LOOPS=", loops), fmt.Sprint("AEP_MAX_SESSIONS=", 2*s.shape.Agents)}
 	default:
-		history := historyBytes(s.shape)
-		if s.act == "" {
-			history = max(history, deployedHistoryBytes)
-		}
 		spec.Prepare = s.writeAccess
-		spec.Env = []string{fmt.Sprintf("SLUICE_HISTORY=%dMiB", history>>20)}
+		spec.Env = []string{fmt.Sprintf("SLUICE_HISTORY=%dMiB", historyBytes(s.shape)>>20)}
 		if c.delayed {
 			spec.Env = append(spec.Env, fmt.Sprint("SLUICE_DELAY=", s.form.delay()))
 		}
@@ -147,7 +143,7 @@ func (s setup) writeAccess(_ context.Context, at *server.Server) (env []string, 
 	if s.form == Distant {
 		shape.Teams++
 	}
-	text := accessFile(shape)
+	text := appendGrants(nil, shape)
 	if s.contestant.signsTokens {
 		key, table, err := newIssuerKey(access)
 		if err != nil {
@@ -161,19 +157,13 @@ func (s setup) writeAccess(_ context.Context, at *server.Server) (env []string, 
 	return []string{"SLUICE_ACCESS=" + access}, os.WriteFile(access, text, 0o600)
 }
 
-// historyBytes is small enough for a noisy fleet to fill in seconds. A fleet's
-// share still holds several times what it publishes in a step.
-func historyBytes(s Shape) int { return max(32<<20, s.Teams*6<<20) }
+// historyBytes lets each fleet's share hold several times what it publishes in a step.
+func historyBytes(s Shape) int { return max(deployedHistoryBytes, s.Teams*6<<20) }
 
 // tokenOf returns the token of a grant. The relay listens only on loopback.
 func tokenOf(grant string) string { return "fleet-benchmark-" + grant }
 
 const grantFormat = "[[grant]]\nname = %q\nfleet = %q\ntoken = %q\nmay = [\"publish\", \"observe\"]\n"
-
-// accessFile has the teams' grants, and that of the noisy fleet.
-func accessFile(s Shape) []byte {
-	return fmt.Appendf(appendGrants(nil, s), grantFormat, noisyGrant, name('t', noisyTeam), tokenOf(noisyGrant))
-}
 
 // appendGrants gives each team a fleet and a grant, without limits.
 func appendGrants(text []byte, s Shape) []byte {

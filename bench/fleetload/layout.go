@@ -52,7 +52,7 @@ func (r *Results) layout() results.Layout {
 	}
 	return results.Layout{
 		Name: "fleet", Title: "Fan-out and streams", Method: r.method(), Goals: fleetGoals(),
-		Tables: append([]results.Table{
+		Tables: []results.Table{
 			{Title: "Highest sustained rates", Loads: highest, Measures: []results.Measure{results.EventsPerSecond, results.DeliveriesPerSecond, m.failsAt}},
 			{Title: "At the highest rates", Note: stepNote, Loads: highest, Measures: step},
 			{
@@ -75,7 +75,7 @@ func (r *Results) layout() results.Layout {
 				Note:     fmt.Sprintf("One step of the teams, with as many consumers as this machine's limits allow, up to %s.", results.Count.Text(maxLarge)),
 				Measures: slices.Concat([]results.Measure{results.Consumers, results.EventsPerSecond}, step, []results.Measure{m.sustained}),
 			},
-		}, r.Flood.tables()...),
+		},
 		Plots: []results.Plot{
 			{
 				File: "fleet.svg", Title: "Highest sustained events a second, with TLS", Note: "Bars are medians, and lines span the rounds.",

@@ -17,7 +17,6 @@ type Results struct {
 	Step    time.Duration
 	Curves  []*Curve
 	Large   Large
-	Flood   Table
 }
 
 // finish is the runner.Benchmark.Finish of "fleet". The runner has recorded nothing but why a

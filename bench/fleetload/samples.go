@@ -91,7 +91,6 @@ func (r *Results) benchmark() *results.Benchmark {
 			l.add(c.sample(largeTitle, 0, c.Note))
 		}
 	}
-	r.Flood.addSamples(&l)
 	return &results.Benchmark{Layout: r.layout(), Servers: shownServers, Samples: l}
 }
 

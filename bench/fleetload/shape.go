@@ -38,11 +38,6 @@ func (s Shape) consumers() int { return s.OfSession + s.OfTeam + s.OfQuestions +
 
 func (s Shape) connections() int { return s.Agents + s.consumers() }
 
-// routineReaders returns how many consumers get a routine event if teams are fleets.
-func (s Shape) routineReaders() float64 {
-	return float64(s.OfSession)/float64(s.Agents) + float64(s.OfTeam+s.OfEverything)/float64(s.Teams)
-}
-
 func (s Shape) teamSize() int { return s.Agents / s.Teams }
 
 // part is what a connection does.

@@ -31,9 +31,6 @@ const (
 	// streamDrain is the same in a search of the streams. The step has long failed by then,
 	// and their few connections start again sooner than a backlog clears.
 	streamDrain = 2 * time.Second
-
-	// noisyDrain is the same while one fleet is noisy.
-	noisyDrain = 4 * time.Second
 )
 
 // setup is one part: a server and its load. Immutable.
@@ -42,7 +39,6 @@ type setup struct {
 	contestant *contestant
 	form       Form
 	shape      Shape
-	act        string // the name of the row, if one fleet is noisy
 	large      bool
 	held       *Held // nil unless one bound holds for all events
 }
@@ -86,7 +82,7 @@ func (s setup) label() string {
 	if s.held != nil {
 		return s.contestant.name + "-" + s.held.Name
 	}
-	return cmp.Or(s.act, s.contestant.name+"-"+string(s.form))
+	return s.contestant.name + "-" + string(s.form)
 }
 
 // title returns the name of the load.
@@ -142,7 +138,7 @@ func (s *stage) connect(ctx context.Context) (err error) {
 			return fmt.Errorf("setting up its history: %w", err)
 		}
 	}
-	sh := share{Server: s.contestant.name, Form: s.form, Addr: at.Addr, Cert: at.Cert, Shape: s.shape, Noisy: s.act != "", Of: s.options.Clients}
+	sh := share{Server: s.contestant.name, Form: s.form, Addr: at.Addr, Cert: at.Cert, Shape: s.shape, Of: s.options.Clients}
 	sh.Uncompressed = s.held != nil
 	if s.contestant.signsTokens {
 		sh.SigningKey, err = os.ReadFile(filepath.Join(at.Dir, signingKeyFile))
@@ -158,7 +154,7 @@ func (s *stage) connect(ctx context.Context) (err error) {
 	if _, err := s.collect(); err != nil {
 		return err
 	}
-	s.trial.Logf("%s: %d connections in %.1f s", cmp.Or(s.act, s.title()), s.shape.connections(), time.Since(began).Seconds())
+	s.trial.Logf("%s: %d connections in %.1f s", s.title(), s.shape.connections(), time.Since(began).Seconds())
 	return nil
 }
 
@@ -218,16 +214,13 @@ func (s *stage) play(ctx context.Context, of offer, measured bool) (Point, error
 	rate, length := of.rate, of.length
 	o := order{First: s.next, Events: eventsIn(length, rate), Rate: rate, AskEvery: of.askEvery, Drain: maxDrain}
 	o.Settle = length / 5 // until the first batches fall due, a server delivers less
-	switch {
-	case s.act != "":
-		o.Drain = noisyDrain
-	case of.searching && s.shape.Streams:
+	if of.searching && s.shape.Streams {
 		o.Drain = streamDrain
 	}
 	if of.mayGiveUp && len(s.clients) == 1 { // several could not agree on where to stop
 		o.Bound = s.held.Bound
 	}
-	second, err := s.secondFleet(length)
+	second, err := s.secondFleet(ctx, length)
 	if err != nil {
 		return Point{}, err
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -32,9 +31,6 @@ type Member struct {
 
 	// Publishes means that the member publishes the events of the source From.
 	Publishes bool
-
-	// Copy, if not nil, gets all bytes that follow the head of the server's answer.
-	Copy *bytes.Buffer
 }
 
 // seat is what a read needs to know of a Member.
@@ -46,7 +42,6 @@ type seat struct {
 	group       uint8
 	kind        Kind
 	publishes   bool
-	copy        *bytes.Buffer
 }
 
 // outbox holds what a source's socket has not taken (LOAD-5).
@@ -92,7 +87,7 @@ func NewCrowd(ctx context.Context, o Options, sources int, members []Member) (*C
 			return nil, fmt.Errorf("%w: member %d is in group %d", ErrLoad, i, m.Group)
 		}
 		classes[i] = Class{Name: "crowd", Count: 1, Kind: m.Kind, Request: m.Request, After: m.After, Ready: m.Ready, Packed: m.Packed, Deflate: m.Deflate}
-		w.seats[i] = seat{from: m.From, last: slots, categories: m.Categories, group: m.Group, kind: m.Kind, publishes: m.Publishes, copy: m.Copy}
+		w.seats[i] = seat{from: m.From, last: slots, categories: m.Categories, group: m.Group, kind: m.Kind, publishes: m.Publishes}
 		if m.Categories != 0 {
 			w.seats[i].count = m.To - m.From
 			slots += m.To - m.From
@@ -152,9 +147,6 @@ func (w *Crowd) take(cn *consumer, key int32, b []byte) {
 	f := &w.client.found
 	s := &w.seats[key]
 	t := w.tally
-	if s.copy != nil {
-		s.copy.Write(b)
-	}
 	f.reset()
 	err := cn.parser.parse(s.kind, b, &w.shape, f)
 	if s.categories != 0 {
@@ -227,9 +219,6 @@ func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
 			t.Latency[e.Category].record(latency)
 			if latency >= int64(w.script.Bound) {
 				w.late++
-			}
-			if w.script.Last != nil {
-				w.script.Last[i] = time.Duration(latency)
 			}
 		}
 	}

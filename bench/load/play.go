@@ -59,10 +59,6 @@ type Script struct {
 	// time latencies below that, but the server pays for waking it.
 	Prompt bool
 
-	// Last, if not nil, gets the latency of each event's last delivery. It is as
-	// long as Events.
-	Last []time.Duration
-
 	// Encode appends the bytes that publish an event. Its marker holds
 	// Mark(number), at the same offset in every event's text.
 	Encode func(dst []byte, number int) []byte

@@ -72,10 +72,7 @@ func (b *Benchmark) writeGoals(page *strings.Builder) {
 			row[4] = string(goal.Limit) + " " + unit.Text(goal.Bound)
 			row[5] = fmt.Sprintf("%d of %d rounds", goal.met(figure), len(figure))
 		}
-		if len(figure) == 0 {
-			row[5] = unmeasured
-		}
-		if len(figure) > 0 || goal.Always {
+		if len(figure) > 0 {
 			g.rows = append(g.rows, row)
 		}
 	}

@@ -157,9 +157,6 @@ type Goal struct {
 
 	Limit Limit   `json:"limit,omitempty"` // without one, the row only reports
 	Bound float64 `json:"bound,omitempty"`
-
-	// Always shows the goal as unmeasured if a figure is missing. Otherwise it is then left out.
-	Always bool `json:"always,omitempty"`
 }
 
 // Limit is the side of its bound on which a goal is met.

@@ -27,14 +27,11 @@ const maxFrameBytes = 1 << 20
 // startRival serves a rival in this process and returns its address.
 func startRival(t *testing.T, name string) string {
 	t.Helper()
-	start, err := lookup(name)
+	config, err := lookup(name, defaultLoops)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := start(options{loops: defaultLoops})
-	if errors.Is(err, floor.ErrUringUnavailable) {
-		t.Skipf("%s: %v", name, err)
-	}
+	r, err := floor.New(config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,45 +44,6 @@ func startRival(t *testing.T, name string) string {
 	t.Cleanup(func() { _ = server.Close() })
 	go func() { _ = server.Serve(listener) }()
 	return listener.Addr().String()
-}
-
-// dialect is what a rival's consumers send and get; README.md says the same.
-type dialect struct {
-	path  func(topic string) string
-	after func(topic string) []string // text messages behind the handshake
-	ready string                      // in the message that says "subscribed"
-	frame func(topic, payload string) string
-}
-
-func dialectOf(name string) dialect {
-	if !strings.HasPrefix(name, "centrifuge") {
-		return dialect{
-			path: func(topic string) string {
-				if topic == "" {
-					return "/ws"
-				}
-				return "/ws?topic=" + topic
-			},
-			after: func(string) []string { return nil },
-			frame: func(_, payload string) string { return payload },
-		}
-	}
-	channel := func(topic string) string {
-		if topic == "" {
-			return "all"
-		}
-		return "s:" + topic
-	}
-	return dialect{
-		path: func(string) string { return "/ws" },
-		after: func(topic string) []string {
-			return []string{`{"id":1,"connect":{}}`, `{"id":2,"subscribe":{"channel":"` + channel(topic) + `"}}`}
-		},
-		ready: `"id":2,"subscribe"`,
-		frame: func(topic, payload string) string {
-			return `{"push":{"channel":"` + channel(topic) + `","pub":{"data":` + payload + `}}}`
-		},
-	}
 }
 
 // socket is a WebSocket client.
@@ -121,25 +79,6 @@ func dial(t *testing.T, addr, path string, slow bool) *socket {
 	s := &socket{t: t, conn: conn, r: conn}
 	if br != nil {
 		s.r = br
-	}
-	return s
-}
-
-// subscribe opens a consumer and waits until it is subscribed.
-func subscribe(t *testing.T, addr string, d dialect, topic string, slow bool) *socket {
-	t.Helper()
-	s := dial(t, addr, d.path(topic), slow)
-	for _, m := range d.after(topic) {
-		s.send(m)
-	}
-	for d.ready != "" {
-		m, err := s.next()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.Contains(m, d.ready) {
-			break
-		}
 	}
 	return s
 }

@@ -7,9 +7,9 @@ import (
 )
 
 // forEachRival runs a test on all rivals.
-func forEachRival(t *testing.T, test func(t *testing.T, name, addr string)) {
+func forEachRival(t *testing.T, test func(t *testing.T, addr string)) {
 	for _, r := range rivals {
-		t.Run(r.name, func(t *testing.T) { test(t, r.name, startRival(t, r.name)) })
+		t.Run(r.name, func(t *testing.T) { test(t, startRival(t, r.name)) })
 	}
 }
 
@@ -17,19 +17,14 @@ func forEachRival(t *testing.T, test func(t *testing.T, name, addr string)) {
 // while one consumer reads nothing until the others have all.
 func TestFanOut(t *testing.T) {
 	const consumers, count, size, batch = 50, 200, 16 << 10, 8
-	forEachRival(t, func(t *testing.T, name, addr string) {
-		d := dialectOf(name)
+	forEachRival(t, func(t *testing.T, addr string) {
 		list := events(count, size, "s0")
-		want := make([]string, count)
-		for i, e := range list {
-			want[i] = d.frame("", e)
-		}
-		slow := subscribe(t, addr, d, "", true)
+		slow := dial(t, addr, "/ws", true)
 		errs := make(chan error, consumers-1)
 		for i := range consumers - 1 {
-			s := subscribe(t, addr, d, "", false)
+			s := dial(t, addr, "/ws", false)
 			go func() {
-				err := s.expect(want)
+				err := s.expect(list)
 				if err != nil {
 					err = fmt.Errorf("consumer %d: %w", i, err)
 				}
@@ -45,7 +40,7 @@ func TestFanOut(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if err := slow.expect(want); err != nil {
+		if err := slow.expect(list); err != nil {
 			t.Errorf("slow consumer: %v", err)
 		}
 	})
@@ -54,8 +49,7 @@ func TestFanOut(t *testing.T) {
 // TestTopics checks that a topic's consumer gets its events only, and one
 // without a topic gets all.
 func TestTopics(t *testing.T) {
-	forEachRival(t, func(t *testing.T, name, addr string) {
-		d := dialectOf(name)
+	forEachRival(t, func(t *testing.T, addr string) {
 		topics := []string{"a", "b", "c"}
 		list := events(90, 300, topics...)
 		var wg sync.WaitGroup
@@ -63,10 +57,10 @@ func TestTopics(t *testing.T) {
 			var want []string
 			for i, e := range list {
 				if topic == "" || topic == topics[i%len(topics)] {
-					want = append(want, d.frame(topic, e))
+					want = append(want, e)
 				}
 			}
-			s := subscribe(t, addr, d, topic, false)
+			s := dial(t, addr, "/ws?topic="+topic, false)
 			wg.Go(func() {
 				if err := s.expect(want); err != nil {
 					t.Errorf("topic %q: %v", topic, err)
@@ -85,51 +79,24 @@ func TestTopics(t *testing.T) {
 // TestComingAndGoing checks that consumers who leave disturb nobody, and that
 // one who comes later gets what is published from then on.
 func TestComingAndGoing(t *testing.T) {
-	forEachRival(t, func(t *testing.T, name, addr string) {
-		d := dialectOf(name)
+	forEachRival(t, func(t *testing.T, addr string) {
 		list := events(60, 600, "s0")
-		want := make([]string, len(list))
-		for i, e := range list {
-			want[i] = d.frame("", e)
-		}
-		staying := subscribe(t, addr, d, "", false)
-		leaving := subscribe(t, addr, d, "", false)
+		staying := dial(t, addr, "/ws", false)
+		leaving := dial(t, addr, "/ws", false)
 		publisher := dial(t, addr, "/pub", false)
 		publisher.send(list[:20]...)
 		for _, s := range []*socket{staying, leaving} {
-			if err := s.expect(want[:20]); err != nil {
+			if err := s.expect(list[:20]); err != nil {
 				t.Fatal(err)
 			}
 		}
 		_ = leaving.conn.Close()
-		late := subscribe(t, addr, d, "", false)
+		late := dial(t, addr, "/ws", false)
 		publisher.send(list[20:]...)
 		for _, s := range []*socket{staying, late} {
-			if err := s.expect(want[20:]); err != nil {
+			if err := s.expect(list[20:]); err != nil {
 				t.Error(err)
 			}
-		}
-	})
-}
-
-// TestIngestFansOut checks that posted events reach the consumers once.
-func TestIngestFansOut(t *testing.T) {
-	forEachRival(t, func(t *testing.T, name, addr string) {
-		if isFloor(name) {
-			t.Skip("a floor has no ingest")
-		}
-		d := dialectOf(name)
-		list := events(20, 600, "s0")
-		want := make([]string, len(list))
-		for i, e := range list {
-			want[i] = d.frame("s0", e)
-		}
-		s := subscribe(t, addr, d, "s0", false)
-		post(t, addr, list[:10], 202)
-		post(t, addr, list[:10], 202)
-		post(t, addr, list[5:], 202)
-		if err := s.expect(want); err != nil {
-			t.Error(err)
 		}
 	})
 }

@@ -19,7 +19,6 @@ import (
 const (
 	exitFailure  = 1
 	exitUsage    = 2
-	exitNoUring  = 3
 	defaultLoops = 2
 )
 
@@ -38,11 +37,8 @@ func main() {
 }
 
 func exitCode(err error) int {
-	switch {
-	case errors.Is(err, errUsage):
+	if errors.Is(err, errUsage) {
 		return exitUsage
-	case errors.Is(err, floor.ErrUringUnavailable):
-		return exitNoUring
 	}
 	return exitFailure
 }
@@ -56,7 +52,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("benchrivals", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	addr := flags.String("addr", "", "address to listen on")
-	loops := flags.Int("loops", defaultLoops, "number of writer threads (floors only)")
+	loops := flags.Int("loops", defaultLoops, "number of writer threads")
 	if err := flags.Parse(args[1:]); err != nil {
 		return fmt.Errorf("%w: %w", errUsage, err)
 	}
@@ -65,24 +61,24 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	}
 	if name == "list" {
 		for _, r := range rivals {
-			fmt.Fprintf(out, "%-18s %s\n", r.name, r.about)
+			fmt.Fprintf(out, "%-9s %s\n", r.name, r.about)
 		}
 		return nil
 	}
-	start, err := lookup(name)
+	config, err := lookup(name, *loops)
 	if err != nil {
 		return err
 	}
 	if *addr == "" || *loops < 1 {
 		return fmt.Errorf("%w: -addr is required, and -loops must be at least 1", errUsage)
 	}
-	return serve(ctx, *addr, func() (rival, error) { return start(options{loops: *loops}) })
+	return serve(ctx, *addr, config)
 }
 
-// serve starts a rival and then listens, so that an open port means that it is
+// serve starts a floor and then listens, so that an open port means that it is
 // ready. It ends with the context.
-func serve(ctx context.Context, addr string, start func() (rival, error)) error {
-	r, err := start()
+func serve(ctx context.Context, addr string, config floor.Config) error {
+	r, err := floor.New(config)
 	if err != nil {
 		return err
 	}

@@ -4,61 +4,16 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/sluice-relay/sluice/bench/rivals/floor"
 )
-
-func isFloor(name string) bool { return strings.HasPrefix(name, "floor") }
-
-// post posts lines as NDJSON.
-func post(t *testing.T, addr string, lines []string, want int) {
-	t.Helper()
-	body := strings.NewReader(strings.Join(lines, "\n") + "\n")
-	r, err := http.Post("http://"+addr+"/events", "application/x-ndjson", body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = r.Body.Close() }()
-	answer, _ := io.ReadAll(r.Body)
-	if r.StatusCode != want || want == 202 && len(answer) > 0 {
-		t.Errorf("status %d %q, want %d", r.StatusCode, answer, want)
-	}
-}
-
-// TestIngestStatus checks the answers of POST /events.
-func TestIngestStatus(t *testing.T) {
-	list := events(3, 300, "s0")
-	cases := []struct {
-		name  string
-		lines []string
-		want  int
-	}{
-		{"a valid batch is accepted", list, 202},
-		{"a bad line refuses the batch", []string{list[0], `{"id":`}, 400},
-		{"bad JSON in a member that is not read", []string{`{"id":"1","type":"t","time":"t","session":"s","data":{]}`}, 400},
-		{"no id", []string{`{"type":"t","time":"t","session":"s"}`}, 400},
-		{"an empty body", nil, 202},
-	}
-	forEachRival(t, func(t *testing.T, name, addr string) {
-		for _, c := range cases {
-			want := c.want
-			if isFloor(name) {
-				want = 404
-			}
-			t.Run(c.name, func(t *testing.T) { post(t, addr, c.lines, want) })
-		}
-	})
-}
 
 // TestNotAWebSocket checks that a plain request to /ws ends with an error.
 func TestNotAWebSocket(t *testing.T) {
-	forEachRival(t, func(t *testing.T, _, addr string) {
+	forEachRival(t, func(t *testing.T, addr string) {
 		for _, path := range []string{"/ws", "/pub", "/nothing"} {
 			r, err := http.Get("http://" + addr + path)
 			if err != nil {
@@ -83,7 +38,7 @@ func TestRun(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- run(ctx, []string{"gobwas", "-addr", addr}, io.Discard) }()
+	go func() { ended <- run(ctx, []string{"floor", "-addr", addr}, io.Discard) }()
 	for {
 		select {
 		case err := <-ended:
@@ -101,23 +56,20 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestExitCodes checks the codes of wrong arguments and missing io_uring.
+// TestExitCodes checks the codes of wrong arguments and of a failure.
 func TestExitCodes(t *testing.T) {
 	for _, args := range [][]string{
 		nil,
 		{"nobody", "-addr", "127.0.0.1:0"},
-		{"gobwas"},
-		{"gobwas", "-addr", "x", "y"},
-		{"gobwas", "-nothing"},
+		{"floor"},
+		{"floor", "-addr", "x", "y"},
+		{"floor", "-nothing"},
 		{"floor", "-addr", "127.0.0.1:0", "-loops", "0"},
 	} {
 		err := run(t.Context(), args, io.Discard)
 		if code := exitCode(err); err == nil || code != exitUsage {
 			t.Errorf("%q: %v, code %d, want %d", args, err, code, exitUsage)
 		}
-	}
-	if code := exitCode(fmt.Errorf("start: %w", floor.ErrUringUnavailable)); code != exitNoUring {
-		t.Errorf("no io_uring: code %d, want %d", code, exitNoUring)
 	}
 	if code := exitCode(errors.New("no port")); code != exitFailure {
 		t.Errorf("failure: code %d, want %d", code, exitFailure)

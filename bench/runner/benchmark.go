@@ -46,8 +46,6 @@ type Load struct {
 	// take turns in a fixed order, which suits many short rounds. With 0, each round starts each
 	// server anew, and only one runs at a time.
 	Keep int
-	// WarmUp is how many unrecorded rounds follow each start.
-	WarmUp int
 
 	// Skip, if set, leaves a server out of a round.
 	Skip func(server string, round int) bool

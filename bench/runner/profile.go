@@ -19,7 +19,7 @@ var notInFileName = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
 // repeated has to.
 func (t *Trial) Profile(name string) (wait func()) {
 	dir := t.Options.ProfileDir
-	if dir == "" || t.warmingUp || t.Server == nil || t.Server.Admin == "" {
+	if dir == "" || t.Server == nil || t.Server.Admin == "" {
 		return func() {}
 	}
 	file := filepath.Join(dir, notInFileName.ReplaceAllString(name, "-"))

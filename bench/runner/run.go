@@ -113,9 +113,9 @@ func (r *run) serve(ctx context.Context, l *Load, specs []server.Spec, first, la
 		t.settle(ctx, t.open(ctx))
 		trials = append(trials, t)
 	}
-	for round := first - l.WarmUp; round <= last; round++ {
+	for round := first; round <= last; round++ {
 		for _, t := range trials {
-			t.Round, t.warmingUp = max(round, first), round < first
+			t.Round = round
 			if ctx.Err() == nil && t.play != nil && !t.skips(t.Round) {
 				t.beginSample()
 				t.settle(ctx, t.play(ctx))

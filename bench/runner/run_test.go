@@ -45,7 +45,7 @@ func TestOrderOfRounds(t *testing.T) {
 	f("+a a1 -a +b b1 -b +b b2 -b +a a2 -a +a a3 -a +b b3 -b", 6, func(*Load) {})
 	f("+a a1 -a +b b1 -b", 2, func(l *Load) { l.Once = true })
 	f("+a +b a1 b1 a2 b2 -a -b +a +b a3 b3 -a -b", 6, func(l *Load) { l.Keep = 2 })
-	f("+a +b a1 b1 a1 b1 a2 b2 a3 b3 -a -b", 6, func(l *Load) { l.Keep, l.WarmUp = Always, 1 })
+	f("+a +b a1 b1 a2 b2 a3 b3 -a -b", 6, func(l *Load) { l.Keep = Always })
 	f("+a a1 -a +b b1 -b +a a2 -a +a a3 -a", 4, func(l *Load) {
 		l.Skip = func(name string, round int) bool { return name == "b" && round > 1 }
 	})

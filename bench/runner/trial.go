@@ -21,11 +21,10 @@ type Trial struct {
 	Round   int // from 1
 	Options *Options
 
-	run       *run
-	load      *Load
-	play      Play // nil once the trial has ended
-	cleanUps  []func() error
-	warmingUp bool
+	run      *run
+	load     *Load
+	play     Play // nil once the trial has ended
+	cleanUps []func() error
 
 	ticks  load.Ticks // when the next sample began
 	stolen float64    // in the step that Step last chose, or negative
@@ -85,7 +84,7 @@ func (t *Trial) settle(ctx context.Context, err error) {
 	if s := t.Server; s != nil && s.Process != nil && !s.Alive() {
 		err = fmt.Errorf("%w; the server has ended: %s", err, s.Tail())
 	}
-	t.play, t.warmingUp = nil, false
+	t.play = nil
 	t.Logf("%s: %v", t.load.Name, err)
 	t.add(t.load.Name, results.Sample{Note: err.Error(), Overloaded: errors.Is(err, ErrOverloaded)})
 	switch {
@@ -127,10 +126,8 @@ func (t *Trial) Note(load, text string) {
 }
 
 func (t *Trial) add(load string, s results.Sample) {
-	if !t.warmingUp {
-		s.Key, s.Round = results.Key{Load: load, Server: t.Spec.Name}, t.Round
-		t.run.results.Samples = append(t.run.results.Samples, s)
-	}
+	s.Key, s.Round = results.Key{Load: load, Server: t.Spec.Name}, t.Round
+	t.run.results.Samples = append(t.run.results.Samples, s)
 }
 
 func (t *Trial) beginSample() { t.ticks, t.stolen = readTicks(), -1 }

@@ -2,10 +2,7 @@ package scenario
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net/http"
 
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/bench/runner"
@@ -33,21 +30,4 @@ func runChecked(ctx context.Context, c *load.Client, l load.Load) (load.Outcome,
 		err = fmt.Errorf("%d deliveries were lost or wrong, and %d consumers were disconnected", wrong, out.ConnsLost)
 	}
 	return out, err
-}
-
-// get returns the body of a response with status 200. As a browser does, it offers and decodes
-// gzip, and keeps its connection.
-func get(ctx context.Context, url string) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return nil, err
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	if response.StatusCode != http.StatusOK {
-		return nil, errors.Join(fmt.Errorf("GET %s: %s", url, response.Status), response.Body.Close())
-	}
-	return response.Body, nil
 }

@@ -1,5 +1,5 @@
 // Package scenario has the benchmarks that put one kind of load at a time on the AEP surface:
-// the [Suite] against the rivals, the comparison with the peers, and the cost of single features.
+// the [Suite] against the floors, and [TLSCost].
 // Each is a value for package runner. All servers face the same client.
 //
 // A [Scenario] is a set of consumers and a sequence of loads over their connections. Each round

@@ -2,12 +2,9 @@ package scenario
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/bench/runner"
 )
 
 // ceilings are what consumers ask for in a scenario split by ceiling.
@@ -65,12 +62,6 @@ func (s *session) fanOut(ctx context.Context, l Load, m *meter) (Result, error) 
 	if err != nil {
 		return Result{}, err
 	}
-	timeout := loadTimeout + m.length
-	// The relay gets the usual time, so that a loss is not taken for overload.
-	impatient := l.MaxBehind > 0 && !s.trial.Spec.Program.IsOurs()
-	if impatient {
-		timeout = l.schedule(l.Warmup+l.Events) + l.MaxBehind
-	}
 	first := s.events
 	s.events += l.Warmup + l.Events
 	m.scrapes = l.Name != "" && s.hasAdmin()
@@ -78,28 +69,12 @@ func (s *session) fanOut(ctx context.Context, l Load, m *meter) (Result, error) 
 		Publisher: s.target.publisher(template, s.scenario.Filters > 0),
 		First:     first, Events: l.Warmup + l.Events, Warmup: l.Warmup,
 		Window: l.Window, Batch: l.Batch, Rate: l.Rate,
-		Owners: s.scenario.owners(), OnMeasure: m.mark, Timeout: timeout,
+		Owners: s.scenario.owners(), OnMeasure: m.mark, Timeout: loadTimeout + m.length,
 	})
 	if err != nil {
-		return Result{}, l.judge(nil, impatient, err)
+		return Result{}, err
 	}
 	res := s.result(l)
 	res.fill(out)
-	return res, l.judge(&res, impatient, nil)
-}
-
-// schedule returns how long some events take at the load's rate.
-func (l Load) schedule(events int) time.Duration {
-	return time.Duration(float64(events) / l.Rate * float64(time.Second))
-}
-
-// judge tells overload from failure. res is nil with an error.
-func (l Load) judge(res *Result, impatient bool, err error) error {
-	switch {
-	case impatient && errors.Is(err, load.ErrTimeout):
-		return runner.ErrOverloaded
-	case err == nil && l.MaxBehind > 0 && res.check() == nil && res.Wall > l.schedule(l.Events)+l.MaxBehind:
-		return runner.ErrOverloaded
-	}
-	return err
+	return res, nil
 }

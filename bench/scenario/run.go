@@ -11,7 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/bench/server"
 )
 
-// Benchmark returns the selected scenarios of the Suite, against the relay and its rivals.
+// Benchmark returns the selected scenarios of the Suite, against the relay and the floors.
 func Benchmark(selection Selection, o *runner.Options) (runner.Benchmark, error) {
 	return benchmarkOf(Suite(), selection, o, new([]Result))
 }

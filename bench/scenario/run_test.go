@@ -178,7 +178,6 @@ func TestFailures(t *testing.T) {
 		}
 	}
 	f("1", floor, false, "ended: for this reason")
-	f("3", floor, false, server.ErrUnavailable.Error()+": for this reason")
 	f("1", sluice, true, "for this reason")
 }
 

@@ -26,12 +26,6 @@ type Scenario struct {
 
 	Loads   []Load
 	Targets []string
-	// Once lists targets that are measured in the first round only, because
-	// they take long and the summary does not use them.
-	Once []string
-	// Alternate lists targets that are measured in every second round, the
-	// first one included, because they take long.
-	Alternate []string
 	// Rounds is how often the scenario is run against each target.
 	Rounds int
 	// Settle is how long connections idle before memory is read; 0 if not needed.
@@ -66,16 +60,10 @@ type Load struct {
 	SizeBytes int
 	// Events are measured, after Warmup unmeasured ones.
 	Events, Warmup int
-	// Lasts, if nonzero, multiplies Events so that the load takes about that long.
-	// The previous load sets the pace; it needs the same Events.
-	Lasts time.Duration
 	// Window is the number of events in flight, and Batch the number published at
 	// once. Rate schedules events per second.
 	Window, Batch int
 	Rate          float64
-	// MaxBehind, if nonzero, is how long after its schedule the load may end. A server that
-	// takes longer is overloaded.
-	MaxBehind time.Duration
 	// Lines is how many events a request of an ingest load has, Conns the
 	// number of its connections.
 	Lines, Conns int

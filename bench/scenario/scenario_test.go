@@ -22,11 +22,6 @@ func TestTheLayoutFitsTheSuite(t *testing.T) {
 		if s.Rounds < 1 || len(s.Targets) == 0 {
 			t.Errorf("%s: %d rounds, targets %v", s.Name, s.Rounds, s.Targets)
 		}
-		for _, once := range s.Once {
-			if !slices.Contains(s.Targets, once) {
-				t.Errorf("%s: %s is measured once and not a target", s.Name, once)
-			}
-		}
 		for _, l := range s.Loads {
 			groups := slices.DeleteFunc(slices.Clone(suiteGroups), func(g suiteGroup) bool { return !g.has(l.Name) })
 			if l.Name != "" && len(groups) != 1 {
@@ -130,8 +125,7 @@ func TestRequests(t *testing.T) {
 
 func TestSelection(t *testing.T) {
 	suite := []Scenario{
-		{Name: "a", Targets: []string{sluice, floor, "gws"}, Once: []string{"gws"}, Rounds: 2, Quick: true},
-		{Name: "alt", Targets: []string{"gws"}, Alternate: []string{"gws"}, Rounds: 4},
+		{Name: "a", Targets: []string{sluice, floor, floorCat}, Rounds: 2, Quick: true},
 		{Name: "ab", Targets: []string{sluice}, Rounds: 1, Loads: []Load{{Events: 9, Warmup: 1}}},
 	}
 	f := func(selection Selection, o runner.Options, want ...string) {
@@ -141,9 +135,7 @@ func TestSelection(t *testing.T) {
 		for _, l := range b.Loads {
 			for round := 1; round <= l.Rounds; round++ {
 				for _, spec := range l.Servers {
-					if !l.Skip(spec.Name, round) {
-						got = append(got, fmt.Sprint(l.Name, " ", spec.Name, " ", round))
-					}
+					got = append(got, fmt.Sprint(l.Name, " ", spec.Name, " ", round))
 				}
 			}
 		}
@@ -155,10 +147,9 @@ func TestSelection(t *testing.T) {
 	all.Rivals = os.Args[0]
 	quick := all
 	quick.Quick = true
-	f(Selection{Only: []string{"alt"}}, all, "alt gws 1", "alt gws 3")
-	f(Selection{Only: []string{"a", "ab"}}, all, "a sluice 1", "a floor 1", "a gws 1", "a sluice 2", "a floor 2", "ab sluice 1")
+	f(Selection{Only: []string{"a", "ab"}}, all, "a sluice 1", "a floor 1", "a floorcat 1", "a sluice 2", "a floor 2", "a floorcat 2", "ab sluice 1")
 	f(Selection{}, alone, "a sluice 1", "a sluice 2", "ab sluice 1")
-	f(Selection{}, quick, "a sluice 1", "a floor 1", "a gws 1")
+	f(Selection{}, quick, "a sluice 1", "a floor 1", "a floorcat 1")
 	f(Selection{Only: []string{"?b"}}, quick, "ab sluice 1")
 	f(Selection{Targets: []string{floor}}, all, "a floor 1", "a floor 2")
 	f(Selection{Targets: []string{"nobody"}}, all)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,18 +15,15 @@ import (
 )
 
 const (
-	// loadTimeout bounds one load. A rival that exceeds it has lost events.
+	// loadTimeout bounds one load. A server that exceeds it has lost events.
 	loadTimeout    = 60 * time.Second
 	connectTimeout = 60 * time.Second
 )
 
-// on returns the scenario as a load on some servers. keep, if set, gets each result, even a wrong one.
+// on returns the scenario as a load on some servers. keep gets each result, even a wrong one.
 func (s Scenario) on(keep func(Result), servers ...server.Spec) runner.Load {
 	return runner.Load{
 		Name: s.Name, Servers: servers, Rounds: s.Rounds,
-		Skip: func(name string, round int) bool {
-			return (round > 1 && slices.Contains(s.Once, name)) || (round%2 == 0 && slices.Contains(s.Alternate, name))
-		},
 		Open: runner.EachRound(func(ctx context.Context, t *runner.Trial) error {
 			open, err := openSession(ctx, t, s)
 			if err != nil {
@@ -111,9 +107,6 @@ func (s *session) play(ctx context.Context, loads ...Load) error {
 }
 
 func (s *session) playOne(ctx context.Context, l Load) (err error) {
-	if l.Lasts > 0 {
-		l = l.longer(s.last.Wall, l.Lasts)
-	}
 	s.last, err = s.measure(ctx, l, &meter{})
 	if err != nil {
 		return err

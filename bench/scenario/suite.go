@@ -19,19 +19,10 @@ const burst = 32
 
 // The names of the targets.
 const (
-	sluice           = "sluice"
-	floor            = "floor"             // one write(2) per event
-	floorCat         = "floorcat"          // the same, queued events in one write
-	floorUring       = "floor-uring"       // as floor, by io_uring
-	floorCatUring    = "floorcat-uring"    // as floorcat, by io_uring
-	centrifuge       = "centrifuge"        // the library
-	centrifugeJoined = "centrifuge-joined" // the same, but events within 100 ms share one write
-)
-
-// The rivals have a goroutine for each connection. Immutable.
-var (
-	rivals = []string{"gobwas", "gws", centrifuge}
-	joined = append(rivals[:3:3], centrifugeJoined)
+	sluice   = "sluice"
+	floor    = "floor"    // one write(2) per event
+	floorCat = "floorcat" // the same, queued events in one write
+	bunName  = "bun"      // only in TLSCost
 )
 
 // Suite returns all scenarios, in the order in which they run.
@@ -59,7 +50,7 @@ func fanOut(kind load.Kind, n, events, bursts, rounds int) []Scenario {
 	name := fmt.Sprintf("fanout-%s-%dk", protocol(kind), n/1000)
 	one := Scenario{
 		Name: name + "-one", Kind: kind, Consumers: n, Rounds: rounds, Quick: n == 1000,
-		Targets: append([]string{sluice, floor, floorUring}, rivals...), Once: rivals,
+		Targets: []string{sluice, floor},
 		Loads: []Load{{
 			Name: name + "-one", Title: fmt.Sprintf("%d %s consumers, one event in flight", n, title(kind)),
 			SizeBytes: usual, Events: events, Warmup: 3, Window: 1,
@@ -67,7 +58,7 @@ func fanOut(kind load.Kind, n, events, bursts, rounds int) []Scenario {
 	}
 	sat := Scenario{
 		Name: name + "-sat", Kind: kind, Consumers: n, Rounds: rounds, Quick: n == 1000,
-		Targets: append([]string{sluice, floorCat, floorCatUring}, joined...), Once: joined,
+		Targets: []string{sluice, floorCat},
 		Loads: []Load{{
 			Name: name + "-sat", Title: fmt.Sprintf("%d %s consumers, saturating in batches of %d", n, title(kind), burst),
 			SizeBytes: usual, Events: bursts * burst, Warmup: burst, Window: burst, Batch: burst,
@@ -75,19 +66,14 @@ func fanOut(kind load.Kind, n, events, bursts, rounds int) []Scenario {
 	}
 	switch {
 	case kind == load.SSE && n == 1000:
-		one.Targets, one.Once = one.Targets[:1], nil
+		one.Targets = one.Targets[:1]
 		return []Scenario{one}
 	case kind == load.SSE:
-		one.Targets, one.Once = one.Targets[:1], nil
-		sat.Targets, sat.Once = sat.Targets[:1], nil
+		one.Targets = one.Targets[:1]
+		sat.Targets = sat.Targets[:1]
 	case n == 10_000: // the summary uses it
 		one.Rounds = 7
 		sat.Rounds = 7
-		sat.Once = nil
-		sat.Alternate = joined
-	case n == 19_000:
-		one.Targets, one.Once = one.Targets[:3], nil
-		sat.Targets, sat.Once = sat.Targets[:2], nil
 	}
 	return []Scenario{one, sat}
 }
@@ -124,7 +110,7 @@ func paced() []Scenario {
 			}},
 		},
 		{
-			Name: "light-1k", Consumers: 1000, Rounds: 1, Targets: append([]string{sluice, floor}, rivals...),
+			Name: "light-1k", Consumers: 1000, Rounds: 1, Targets: []string{sluice, floor},
 			Loads: []Load{{
 				Name: "light-1k", Title: "1000 WebSocket consumers, 10 events/s by schedule",
 				SizeBytes: usual, Events: 40, Warmup: 5, Rate: 10,
@@ -215,7 +201,7 @@ func herd() Scenario {
 // ingest returns the loads without subscribers.
 func ingest() Scenario {
 	return Scenario{
-		Name: "ingest", Rounds: 3, Targets: append([]string{sluice}, rivals...), Quick: true,
+		Name: "ingest", Rounds: 3, Targets: []string{sluice}, Quick: true,
 		Loads: []Load{
 			{
 				Name: "ingest-ndjson", Title: "NDJSON requests of 100 events, 4 connections", Kind: Ingest,
@@ -232,16 +218,16 @@ func ingest() Scenario {
 
 // idle returns the scenarios with idle connections.
 func idle() []Scenario {
-	one := func(name, title string, kind load.Kind, targets ...string) Scenario {
+	one := func(name, title string, kind load.Kind) Scenario {
 		return Scenario{
-			Name: name, Kind: kind, Consumers: 10_000, Rounds: 2, Targets: targets, Once: targets[1:],
+			Name: name, Kind: kind, Consumers: 10_000, Rounds: 2, Targets: []string{sluice},
 			Settle: 4 * time.Second,
 			Loads:  []Load{{Name: name, Title: title, Kind: Idle}},
 		}
 	}
 	return []Scenario{
-		one("idle-ws-10k", "10000 idle WebSocket consumers", load.WebSocket, append([]string{sluice}, rivals...)...),
-		one("idle-sse-10k", "10000 idle SSE consumers", load.SSE, sluice),
+		one("idle-ws-10k", "10000 idle WebSocket consumers", load.WebSocket),
+		one("idle-sse-10k", "10000 idle SSE consumers", load.SSE),
 	}
 }
 

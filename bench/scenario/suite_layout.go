@@ -10,11 +10,8 @@ import (
 )
 
 // suiteServers returns the targets of the Suite, in the order of the tables.
-func suiteServers() (servers []results.Server) {
-	for _, name := range append([]string{sluice, floor, floorCat, floorUring, floorCatUring}, joined...) {
-		servers = append(servers, results.Server{Name: name})
-	}
-	return servers
+func suiteServers() []results.Server {
+	return []results.Server{{Name: sluice}, {Name: floor}, {Name: floorCat}}
 }
 
 // suiteGroup is a set of loads that share their tables.
@@ -89,7 +86,7 @@ func (g suiteGroup) tables(ran []Result) []results.Table {
 // suiteLayout returns the layout of the Suite's report.
 func suiteLayout(ran []Result) results.Layout {
 	layout := results.Layout{
-		Name: "run", Title: "Sluice and its rivals", Goals: suiteGoals(), Plots: suitePlots(),
+		Name: "run", Title: "Sluice and the floors", Goals: suiteGoals(), Plots: suitePlots(),
 		Method: "Latency is measured from the scheduled send time. CPU is the user and system time of the server's process. " +
 			"A round with a wrong delivery has a note in place of its figures.",
 	}
@@ -109,9 +106,7 @@ func suiteGoals() (goals []results.Goal) {
 		one := "fanout-ws-" + size + "-one"
 		add("One event in flight, "+size+": %s against the floor", one, results.CPUPerDelivery, key(one, floor))
 	}
-	for _, other := range append([]string{floorCat}, joined...) {
-		add("32 in flight, 10k: %s against "+other, "fanout-ws-10k-sat", results.DeliveriesPerSecond, key("fanout-ws-10k-sat", other))
-	}
+	add("32 in flight, 10k: %s against floorcat", "fanout-ws-10k-sat", results.DeliveriesPerSecond, key("fanout-ws-10k-sat", floorCat))
 	add("300,000 deliveries/s offered, 1k: %s", "paced-1k", achieved)
 	add("300,000 deliveries/s offered, 1k: %s against floorcat", "paced-1k", results.P99, key("paced-1k", floorCat))
 	add("10,000 own-session filters: %s", "filters-10k", results.CPUPerEvent)
@@ -120,9 +115,6 @@ func suiteGoals() (goals []results.Goal) {
 	add("10,000 idle WebSockets: %s", "idle-ws-10k", results.MemoryPerConnection)
 	add("10,000 idle SSE streams: %s", "idle-sse-10k", results.MemoryPerConnection)
 	add("NDJSON ingest: %s", "ingest-ndjson", results.CPUPerEvent)
-	for _, other := range rivals {
-		add("NDJSON ingest: %s against "+other, "ingest-ndjson", results.CPUPerEvent, key("ingest-ndjson", other))
-	}
 	add("20 stalled among 200: the others' %s against none stalled", "stalled-20", results.P99, key("stalled-none", sluice))
 	add("5,000 readers slightly behind: %s against readers that keep up", "behind-5k", results.CPUPerDelivery, key("behind-5k-room", sluice))
 	return goals

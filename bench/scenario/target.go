@@ -3,15 +3,17 @@ package scenario
 import (
 	"fmt"
 	"net/url"
-	"slices"
-	"strings"
 
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/bench/server"
 )
 
-// relaySession is the session of event 0, and of all when there is one.
-const relaySession = "s00000"
+const (
+	// relaySession is the session of event 0, and of all when there is one.
+	relaySession = "s00000"
+
+	manySessions = "AEP_MAX_SESSIONS=20000"
+)
 
 // ask is the subscription of one class of consumers.
 type ask struct {
@@ -19,7 +21,6 @@ type ask struct {
 	session string // "" for everything
 	capture string // ceiling, "" for none
 	after   string // SSE only: the event id that was seen last, "" for none
-	cursor  string // the relay only, "" for none
 }
 
 // target describes how to talk to a server. Immutable.
@@ -32,20 +33,10 @@ type target interface {
 
 // targetOf returns the protocol of the server with that name.
 func targetOf(name string) target {
-	switch {
-	case name == natsName:
-		return nats{}
-	case name == centrifugoName:
-		return centrifugo{}
-	case name == bunName || isRival(name):
-		return rival(name)
+	if name == bunName || name == floor || name == floorCat {
+		return rival{}
 	}
 	return sluiceTarget{}
-}
-
-// isRival reports whether bench/rivals serves the target.
-func isRival(name string) bool {
-	return slices.Contains(joined, name) || strings.HasPrefix(name, floor)
 }
 
 // sluiceSpec returns the relay, with room for a session for each consumer. --env cannot override
@@ -72,9 +63,6 @@ func (sluiceTarget) consumer(c *load.Class, a ask) {
 		if a.capture != "" {
 			q.Set("capture", a.capture)
 		}
-		if a.cursor != "" {
-			q.Set("cursor", a.cursor)
-		}
 		head := fmt.Sprintf("GET /stream?%s HTTP/1.1\r\nHost: 127.0.0.1\r\n", q.Encode())
 		if a.after != "" {
 			head += "Last-Event-ID: " + a.after + "\r\n"
@@ -90,9 +78,6 @@ func (sluiceTarget) consumer(c *load.Class, a ask) {
 	if a.capture != "" {
 		frame += fmt.Sprintf(`,"capture":%q`, a.capture)
 	}
-	if a.cursor != "" {
-		frame += fmt.Sprintf(`,"cursor":%q`, a.cursor)
-	}
 	c.After = load.Messages(`{"type":"hello","versions":["0.1"],"role":"consumer"}`, frame+"}")
 	c.Ready = `"subscribed"`
 }
@@ -106,28 +91,18 @@ func (sluiceTarget) publisher(s *template, _ bool) load.Publisher {
 	}
 }
 
-// rival is one server of bench/rivals, by its name. Bun speaks their protocol too.
-type rival string
+// rival is a floor of bench/rivals. Bun speaks their protocol too.
+type rival struct{}
 
-func (r rival) consumer(c *load.Class, a ask) {
+func (rival) consumer(c *load.Class, a ask) {
 	path := "/ws"
-	if r == centrifuge || r == centrifugeJoined {
-		channel := "all"
-		if a.session != "" {
-			channel = "s:" + a.session
-		}
-		c.Request = load.Upgrade(path, "")
-		c.After = load.Messages(`{"id":1,"connect":{}}`, fmt.Sprintf(`{"id":2,"subscribe":{"channel":%q}}`, channel))
-		c.Ready = `"id":2,"subscribe"`
-		return
-	}
 	if a.session != "" {
 		path += "?topic=" + a.session
 	}
 	c.Request = load.Upgrade(path, "")
 }
 
-func (r rival) publisher(s *template, sessions bool) load.Publisher {
+func (rival) publisher(s *template, sessions bool) load.Publisher {
 	path := "/pub"
 	if sessions {
 		path += "?topics=1"

@@ -1,4 +1,4 @@
-// Package server starts what the benchmarks measure: the relay, its peers, the rivals, and the
+// Package server starts what the benchmarks measure: the relay, its peers, the floors, and the
 // programs that they need. It is the only launcher of the suite.
 //
 // A [Spec] describes a server, and [Start] runs it in a process of its own. It gets free ports, a

@@ -16,7 +16,7 @@ import (
 // AfterInit is the relay at path, or at Options.Relay if that is empty, on the files that its own
 // "sluice init" writes below Server.Dir. grant adds a load's grants to the access file.
 func AfterInit(path string, grant func(s *Server, accessFile string) error) Spec {
-	return WithSettings(path, func(s *Server) (map[string]string, error) {
+	return withSettings(path, func(s *Server) (map[string]string, error) {
 		// Below --root, the server's certificate is in "/".
 		args := []string{"init", "--root", s.Dir, "--domain", "127.0.0.1", "--tls-cert", "/cert.pem", "--tls-key", "/key.pem"}
 		if out, err := process.Command(cmp.Or(path, s.options.Relay), args).CombinedOutput(); err != nil {
@@ -39,8 +39,8 @@ func AfterInit(path string, grant func(s *Server, accessFile string) error) Spec
 	})
 }
 
-// WithSettings gives a relay TLS and the variables of setUp, but leaves its ports to the launcher.
-func WithSettings(path string, setUp func(*Server) (map[string]string, error)) Spec {
+// withSettings gives a relay TLS and the variables of setUp, but leaves its ports to the launcher.
+func withSettings(path string, setUp func(*Server) (map[string]string, error)) Spec {
 	spec := Sluice()
 	spec.Program = Relay(path)
 	spec.TLS = true

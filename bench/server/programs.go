@@ -41,11 +41,8 @@ func (s Spec) Named(name string) Spec {
 	return s
 }
 
-// Relay is the relay at path, or at Options.Relay if that is empty. args replace "serve".
-func Relay(path string, args ...string) Program {
-	if len(args) == 0 {
-		args = []string{"serve"}
-	}
+// Relay is the relay at path, or at Options.Relay if that is empty.
+func Relay(path string) Program {
 	return Program{isRelay: true, command: func(_ context.Context, s *Server) (_, env []string, _ error) {
 		env = []string{
 			"AEP_HOST=127.0.0.1", "AEP_PORT=" + s.port, "SLUICE_ADMIN=" + s.Admin,
@@ -54,7 +51,7 @@ func Relay(path string, args ...string) Program {
 		if s.Cert != "" {
 			env = append(env, "AEP_PORT=0", "SLUICE_TLS_PORT="+s.port, "SLUICE_TLS_CERT="+s.Cert, "SLUICE_TLS_KEY="+s.key)
 		}
-		return append([]string{cmp.Or(path, s.options.Relay)}, args...), env, nil
+		return []string{cmp.Or(path, s.options.Relay), "serve"}, env, nil
 	}}
 }
 
@@ -63,11 +60,11 @@ func Command(args func(s *Server) []string) Program {
 	return Program{command: func(_ context.Context, s *Server) ([]string, []string, error) { return args(s), nil, nil }}
 }
 
-// Rival is one of the servers of bench/rivals. They have no TLS.
+// Rival is one of the floors of bench/rivals. They have no TLS.
 func Rival(name string, args ...string) Program {
 	return Program{command: func(_ context.Context, s *Server) ([]string, []string, error) {
 		if s.Cert != "" || s.options.Rivals == "" {
-			return nil, nil, fmt.Errorf("%w: the rivals need their program, and have no TLS", ErrUnavailable)
+			return nil, nil, fmt.Errorf("%w: the floors need their program, and have no TLS", ErrUnavailable)
 		}
 		return append([]string{s.options.Rivals, name, "-addr", s.Addr}, args...), nil, nil
 	}}

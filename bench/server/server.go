@@ -143,7 +143,6 @@ func (s *Server) chooseAddresses() (err error) {
 // StartAgain follows Shutdown. It starts a new process with the same address and data, and waits
 // until that listens.
 func (s *Server) StartAgain(ctx context.Context) error {
-	const unavailable = 3 // the exit code of a rival that this kernel cannot run
 	p, err := process.Start(process.Command(s.args[0], s.args[1:], s.env...))
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
 		return fmt.Errorf("%w: %s is not installed", ErrUnavailable, s.args[0])
@@ -163,9 +162,6 @@ func (s *Server) StartAgain(ctx context.Context) error {
 	}
 	if err == nil {
 		err = p.AwaitListener(ctx, network, addr)
-	}
-	if err != nil && p.ExitCode() == unavailable && !s.Spec.Program.isRelay {
-		return fmt.Errorf("%w: %s", ErrUnavailable, p.Tail())
 	}
 	return err
 }

@@ -1,10 +1,8 @@
-// Package usersload measures the relay with the settings that "sluice init" and "sluice up" give
-// it, and the public clients, beside NATS and Centrifugo and their clients.
+// Package usersload has the light loads of the README's table: a quiet relay, and 100 streaming
+// sessions. The relay has the settings that "sluice init" gives its users, and the peers are NATS
+// and Centrifugo.
 //
-// A row is a load, the servers that get it and its goals. To add one, list it in [Users.rows]
-// or [Users.clientRows]. [Users.LightLoads] are for the README's table.
-//
-// Thread rule: large events have a thread of their own, which shares nothing with the runner's.
+// Thread rule: a load belongs to the runner's goroutine.
 //
 // Invariants:
 //

@@ -22,12 +22,30 @@ const (
 // 3 s, a backlog exceeds it if the server carries less than 85 % of the rate.
 const MaxMedian = 250 * time.Millisecond
 
-// LightLoads returns the traffic of the rows quiet and deltas in each form, with the servers that have that form.
+// Users has the options of the light loads.
+type Users struct {
+	Relay string // its path
+
+	step time.Duration
+}
+
+// The usual sizes, and those of a smoke test.
+var (
+	Standard = Users{step: 3 * time.Second}
+	Quick    = Users{step: 300 * time.Millisecond}
+)
+
+var (
+	lone   = traffic{name: "quiet", sessions: 1, subscribers: 10, rate: 100, textBytes: 350}
+	deltas = traffic{name: "delta", sessions: 100, subscribers: 2, rate: 10_000, textBytes: 30}
+)
+
+// LightLoads returns the loads quiet and deltas in each form, with the servers that have that form.
 func (u Users) LightLoads() []runner.Load {
 	relay, forgetful := initRelay(u.Relay), initRelay(u.Relay)
 	forgetful.Pinned = []string{"SLUICE_HISTORY=0"}
 	both := func(form string, servers ...server.Spec) []runner.Load {
-		return []runner.Load{u.lightLoad("quiet"+form, lone, servers), u.lightLoad("deltas"+form, deltas(100), servers)}
+		return []runner.Load{u.lightLoad("quiet"+form, lone, servers), u.lightLoad("deltas"+form, deltas, servers)}
 	}
 	return slices.Concat(
 		both(Unstored, forgetful, natsServer(), centrifugoServer()),

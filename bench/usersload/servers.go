@@ -1,8 +1,6 @@
 package usersload
 
 import (
-	"crypto/sha256"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,14 +8,10 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/server"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/testrig/process"
 )
 
 const (
-	relayName      = "sluice"
-	noDelayName    = "sluice-no-delay"
-	baseName       = "base"
 	natsName       = "nats"
 	centrifugoName = "centrifugo"
 
@@ -25,18 +19,7 @@ const (
 	envSync = "BENCH_SYNC"
 	// tokenFile, in a relay's directory, has a token that may observe and publish.
 	tokenFile = "bench.token"
-	// upToken is that token for the settings of up.
-	upToken = "a-token-for-the-benchmark"
 )
-
-// servers returns each build of the relay as that function sets it up, and the peers.
-func (u Users) servers(relay func(path string) server.Spec) []server.Spec {
-	specs := []server.Spec{relay(u.Relay)}
-	if u.Base != "" {
-		specs = append(specs, relay(u.Base).Named(baseName))
-	}
-	return append(specs, natsServer(), centrifugoServer())
-}
 
 func natsServer() server.Spec {
 	return server.Spec{Name: natsName, Title: "NATS", Color: server.NATSColor, Program: server.NATS("nats-users.conf"), TLS: true}
@@ -67,20 +50,6 @@ func initRelay(path string) server.Spec {
 		if err != nil {
 			return err
 		}
-		return writeToken(s, invitation.Token)
+		return os.WriteFile(filepath.Join(s.Dir, tokenFile), []byte(invitation.Token), 0o600)
 	})
-}
-
-// upRelay has the settings of up. That command cannot run it, because it has no TLS.
-func upRelay(path string) server.Spec {
-	return server.WithSettings(path, func(s *server.Server) (map[string]string, error) {
-		access := filepath.Join(s.Dir, "access.toml")
-		grant := fmt.Appendf(nil, "[[grant]]\nname = 'you'\ntoken_sha256 = '%x'\nmay = ['observe', 'publish']\n", sha256.Sum256([]byte(upToken)))
-		err := errors.Join(os.WriteFile(access, grant, 0o600), writeToken(s, upToken))
-		return config.Up(access, filepath.Join(s.Dir, "data")), err
-	})
-}
-
-func writeToken(s *server.Server, token string) error {
-	return os.WriteFile(filepath.Join(s.Dir, tokenFile), []byte(token), 0o600)
 }

@@ -2,13 +2,9 @@ package usersload
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
-	"runtime"
-	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
@@ -16,14 +12,8 @@ import (
 	"github.com/sluice-relay/sluice/bench/runner"
 )
 
-const (
-	// drain is how long after its end a step's deliveries may still arrive.
-	drain = 15 * time.Second
-	// lead gives both threads of a step time to begin.
-	lead = 20 * time.Millisecond
-	// largeNice is the priority of the thread that reads large events.
-	largeNice = 10
-)
+// drain is how long after its end a step's deliveries may still arrive.
+const drain = 15 * time.Second
 
 // eventFormat has the id last, because the client counts a peer's event when its id arrives.
 const eventFormat = `{"aep":"0.1","type":"x.demo.message.text","time":"%s","source":"aep://host/agent/bench/session/%s",` +
@@ -87,17 +77,17 @@ func (tr traffic) connect(ctx context.Context, t *runner.Trial, warmUp time.Dura
 		return nil, err
 	}
 	t.Close(f.crowd.Close)
-	_, _, err = f.play(ctx, time.Now(), warmUp)
+	_, err = f.play(ctx, warmUp)
 	return f, err
 }
 
-// play sends for a time, and at least one event. It returns the latency of all deliveries, and
-// the median of each event's last one. It fails unless USERS-1 holds.
-func (f *flow) play(ctx context.Context, start time.Time, length time.Duration) (all *load.Histogram, last time.Duration, _ error) {
+// play sends for a time, and at least one event. It returns the latency of all deliveries.
+// It fails unless USERS-1 holds.
+func (f *flow) play(ctx context.Context, length time.Duration) (*load.Histogram, error) {
 	count := max(1, int(math.Round(f.rate*length.Seconds())))
 	s := load.Script{
-		First: f.sent, Events: make([]load.Cue, count), Last: make([]time.Duration, count),
-		Rate: f.rate, Start: start, Drain: drain, Prompt: true, Encode: f.encode,
+		First: f.sent, Events: make([]load.Cue, count),
+		Rate: f.rate, Start: time.Now(), Drain: drain, Prompt: true, Encode: f.encode,
 	}
 	for i := range s.Events {
 		s.Events[i].Source = int32((f.sent + i) % f.sessions)
@@ -105,13 +95,12 @@ func (f *flow) play(ctx context.Context, start time.Time, length time.Duration) 
 	f.sent += count
 	t, err := f.crowd.Play(ctx, s)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	if err := judgeTally(t, f.isOurs); err != nil {
-		return nil, 0, fmt.Errorf("%s events: %w", f.name, err)
+		return nil, fmt.Errorf("%s events: %w", f.name, err)
 	}
-	slices.Sort(s.Last)
-	return t.Latency[0], s.Last[count/2], nil
+	return t.Latency[0], nil
 }
 
 // judgeTally checks USERS-1. The client cannot tell a late event from a lost one, so a peer that is
@@ -147,35 +136,7 @@ func measureSteady(ctx context.Context, t *runner.Trial, name string, tr traffic
 		return err
 	}
 	return t.Measure(name, func() ([]results.Value, error) {
-		all, _, err := f.play(ctx, time.Now(), length)
+		all, err := f.play(ctx, length)
 		return latencies(all), err
-	})
-}
-
-// measureLarge times the small events while the large ones go to other subscribers.
-func measureLarge(ctx context.Context, t *runner.Trial, name string, smallTraffic, largeTraffic traffic, length time.Duration) error {
-	large, err := largeTraffic.connect(ctx, t, 0)
-	if err != nil {
-		return err
-	}
-	small, err := smallTraffic.connect(ctx, t, 200*time.Millisecond)
-	if err != nil {
-		return err
-	}
-	return t.Measure(name, func() ([]results.Value, error) {
-		start, ended := time.Now().Add(lead), make(chan error)
-		var last time.Duration
-		go func() {
-			runtime.LockOSThread() // never unlocked, so the thread ends and its priority with it
-			err := syscall.Setpriority(syscall.PRIO_PROCESS, syscall.Gettid(), largeNice)
-			if err == nil {
-				_, last, err = large.play(ctx, start, length)
-			}
-			ended <- err
-		}()
-		all, _, err := small.play(ctx, start, length)
-		err = errors.Join(err, <-ended)
-		_, peak, unread := t.Server.Memory()
-		return append(latencies(all), largeEnd.Time(last), peakMemory.Of(float64(peak))), errors.Join(err, unread)
 	})
 }

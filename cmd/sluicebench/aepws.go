@@ -21,12 +21,3 @@ func aepwsEntry() entry {
 		},
 	}
 }
-
-func aheadEntry() entry {
-	return entry{
-		name: "ahead", usage: "publish 256 MiB faster than the disk, half-close, and check every answer",
-		benchmark: func(_ *cli.Command, o *runner.Options) (runner.Benchmark, error) {
-			return aepwsload.Ahead(sizes(o, 1<<19, 1<<12)), nil
-		},
-	}
-}

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"fmt"
+
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/bench/fleetload"
 	"github.com/sluice-relay/sluice/bench/runner"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 const ageHelp = `Fills a history with small rows of 40 fleets until it has turned over, and measures these parts:
@@ -43,4 +46,17 @@ func ageEntry() entry {
 			return a.Benchmark()
 		},
 	}
+}
+
+// applyLogSize overrides the size of a history if its flag was given.
+func applyLogSize(cmd *cli.Command, flag string, option *int64) error {
+	if !cmd.IsSet(flag) {
+		return nil
+	}
+	size, err := units.ParseSize(cmd.String(flag))
+	if err != nil || size < 1<<20 {
+		return fmt.Errorf("%w: --%s must be a size of at least 1MiB, not %q", runner.ErrOptions, flag, cmd.String(flag))
+	}
+	*option = size
+	return nil
 }

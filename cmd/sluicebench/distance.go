@@ -61,7 +61,7 @@ func distanceOf(cmd *cli.Command) server.Distance {
 }
 
 // readSQLite names the benchmarks that read or copy a history's files, which a cluster lacks.
-var readSQLite = []string{"history", "restart", "chat", "age"}
+var readSQLite = []string{"chat", "age"}
 
 // checkDistance refuses a distance that a benchmark cannot have.
 func checkDistance(benchmark string, d server.Distance) error {

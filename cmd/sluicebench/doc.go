@@ -1,4 +1,4 @@
-// Command sluicebench benchmarks the relay against its rivals, and serves a
+// Command sluicebench benchmarks the relay against its peers, and serves a
 // WebSocket echo for external conformance suites.
 //
 // Each benchmark is an entry in the table in main.go. An entry turns its flags into a

@@ -174,3 +174,11 @@ func applyFlag[T any](cmd *cli.Command, name string, value func(string) T, optio
 		*option = value(name)
 	}
 }
+
+// findProgram fails if a path is given and names no program. The runner would only note that.
+func findProgram(path string) (err error) {
+	if path != "" {
+		_, err = exec.LookPath(path)
+	}
+	return err
+}

@@ -41,7 +41,6 @@ A part is a server, SERVER-FORM, or one of these. The default is usual.
                follow as the public clients do: over SSE, with a cursor and a signed token,
                without gzip and with it.
    plain, tls  The fan-out, in memory.
-   flood       One fleet floods, as in "sluicebench neighbours --only sockets".
 
 The servers are sluice-delay, nats, centrifugo and bun-delay, and on request sluice (no
 delay), sluice-sse, sluice-gzip and bun-deflate (only fan-out), and bun (only in memory).

@@ -40,12 +40,9 @@ func (a *app) main(ctx context.Context, args []string) int {
 // benchmarks is the table of all benchmarks, in the order of the help.
 func benchmarks() []entry {
 	return []entry{
-		tableEntry(), latencyEntry(), fleetEntry(), returnEntry(), distanceEntry(), ageEntry(), usersEntry(),
-		neighboursEntry(), serialEntry(), boardEntry(), chatEntry(), otlpEntry(),
-		runSuiteEntry(), peersEntry(), tlsEntry(), loopsEntry(), adminEntry(),
-		compressEntry(), cursorsEntry(), tokensEntry(), historyEntry(), restartEntry(),
-		nodeEntry(), guestEntry(),
-		aepwsEntry(), aheadEntry(), firehoseEntry(), syncEntry(),
+		tableEntry(), latencyEntry(), fleetEntry(), returnEntry(), distanceEntry(), ageEntry(),
+		serialEntry(), chatEntry(), runSuiteEntry(), tlsEntry(), nodeEntry(), guestEntry(),
+		aepwsEntry(), firehoseEntry(),
 	}
 }
 
@@ -69,7 +66,7 @@ func (a *app) command() *cli.Command {
 	}
 	root.Commands = append(root.Commands,
 		a.listCommand(), a.reportCommand(), a.compareCommand(), a.profileCommand(), a.profileDiffCommand(), a.echoCommand(),
-		a.fleetClientCommand(), a.syncRelayCommand(), a.syncProbeCommand(), a.guestInsideCommand(),
+		a.fleetClientCommand(), a.guestInsideCommand(),
 	)
 	return cmdline.Prepare(root)
 }

@@ -73,8 +73,6 @@ func TestCommandLine(t *testing.T) {
 		f("fleet --out "+t.TempDir()+" "+args, exitUsage, "", want)
 	}
 	f("fleet --quick --relay /nonexistent --out "+t.TempDir(), exitFailed, "", "no such file")
-	f("neighbours --only redis --out "+t.TempDir(), exitUsage, "", `no row is called "redis"`)
-	f("neighbours --step 1ms --out "+t.TempDir(), exitUsage, "", "a step must")
 	f("profile --only nothing --relay "+os.Args[0]+" --out "+t.TempDir(), exitUsage, "", "nothing to run")
 
 	f("age --only old", exitUsage, "", "none of the parts")
@@ -84,8 +82,6 @@ func TestCommandLine(t *testing.T) {
 	f("return --only base", exitUsage, "", "needs the path of a second build")
 	f("return --base /nonexistent", exitFailed, "", "no such file")
 	f("return --flood-rate 0", exitUsage, "", "the flood's rate")
-
-	f("users --only redis", exitUsage, "", `no row or server is called "redis"`)
 
 	f("firehose --help", exitOK, "--quick", "")
 	f("firehose x", exitUsage, "", "takes no argument")

@@ -21,9 +21,9 @@ const (
 	runPage = "report"
 )
 
-const runHelp = `Runs each scenario against the relay and its rivals, using the same client. Each
-server runs in a separate process. Writes results.json, report.md and plots to the
---out directory, and prints the report.
+const runHelp = `Runs each scenario against the relay, and some against the floors, using the same
+client. Each server runs in a separate process. Writes results.json, report.md and plots
+to the --out directory, and prints the report.
 
    sluicebench run --out bench/out
    sluicebench run --only 'fanout-ws-10k-*' --targets sluice,floor --rounds 5
@@ -34,24 +34,15 @@ failed.`
 func runSuiteEntry() entry {
 	return entry{
 		name: "run", usage: "run the benchmark suite", help: runHelp, data: runData, page: runPage,
-		flags: append(selectionFlags("scenarios"),
-			&cli.StringFlag{Name: flagRivals, Value: "bin/benchrivals", Usage: "`PATH` to the benchrivals binary; empty skips the rivals"}),
+		flags: []cli.Flag{
+			&cli.StringSliceFlag{Name: flagOnly, Usage: "run only scenarios that match `PATTERN`; may be repeated"},
+			&cli.StringSliceFlag{Name: flagTargets, Usage: "comma-separated `TARGETS` to measure"},
+			&cli.StringFlag{Name: flagRivals, Value: "bin/benchrivals", Usage: "`PATH` to the benchrivals binary; empty skips the floors"},
+		},
 		benchmark: func(cmd *cli.Command, o *runner.Options) (runner.Benchmark, error) {
-			return scenario.Benchmark(scenarioSelection(cmd), o)
+			return scenario.Benchmark(scenario.Selection{Only: cmd.StringSlice(flagOnly), Targets: cmd.StringSlice(flagTargets)}, o)
 		},
 	}
-}
-
-// selectionFlags returns the flags of a scenario.Selection. parts is what --only selects.
-func selectionFlags(parts string) []cli.Flag {
-	return []cli.Flag{
-		&cli.StringSliceFlag{Name: flagOnly, Usage: "run only " + parts + " that match `PATTERN`; may be repeated"},
-		&cli.StringSliceFlag{Name: flagTargets, Usage: "comma-separated `TARGETS` to measure"},
-	}
-}
-
-func scenarioSelection(cmd *cli.Command) scenario.Selection {
-	return scenario.Selection{Only: cmd.StringSlice(flagOnly), Targets: cmd.StringSlice(flagTargets)}
 }
 
 func (a *app) listCommand() *cli.Command {

@@ -22,23 +22,16 @@ type consumer struct {
 	broken bool
 }
 
-// writer writes the same frames to a group of consumers. frames is shared and
+// writeAll writes the same frames to a group of consumers. frames is shared and
 // immutable, and may be kept in backlogs.
-type writer interface {
-	all(group []*consumer, frames []byte)
-}
-
-// plainWriter writes by write(2).
-type plainWriter struct{ thread *thread }
-
-func (w plainWriter) all(group []*consumer, frames []byte) {
+func (t *thread) writeAll(group []*consumer, frames []byte) {
 	for _, c := range group {
 		if c.size > 0 {
-			w.thread.owe(c, frames)
+			t.owe(c, frames)
 			continue
 		}
 		if n, errno := write(c.fd, frames); n != len(frames) {
-			w.thread.short(c, frames, n, errno)
+			t.short(c, frames, n, errno)
 		}
 	}
 }

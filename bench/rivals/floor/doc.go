@@ -3,14 +3,14 @@
 //
 // A few locked OS threads share the consumers. Each writes an event's prebuilt
 // frame straight to its consumers' non-blocking descriptors, with no runtime,
-// poller or queue in between. There are four variants: one write per event or
-// one for all waiting events, each using write(2) or io_uring SENDs.
+// poller or queue in between. There are two variants: one write(2) per event,
+// or one for all waiting events.
 //
-// It owns its descriptors (duplicates of those that net/http accepted), its
-// epoll sets and rings. It reads nothing from consumers and keeps no history.
+// It owns its descriptors (duplicates of those that net/http accepted) and its
+// epoll sets. It reads nothing from consumers and keeps no history.
 //
 // Thread rule: a [Floor]'s methods may be called by any goroutine. What a
-// thread owns (consumers, ring, epoll set) is touched by it alone; events and
+// thread owns (consumers, epoll set) is touched by it alone; events and
 // new consumers come to it by a bounded channel and a list.
 //
 // Invariants:
@@ -25,5 +25,5 @@
 //   - FLOOR-4: a loop with room in all sockets makes no system call but its
 //     writes.
 //
-// Specification: send(2), epoll(7), io_uring_enter(2).
+// Specification: write(2), epoll(7).
 package floor

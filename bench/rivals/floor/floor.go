@@ -18,7 +18,6 @@ import (
 type Config struct {
 	Loops  int  // threads, at least 1
 	Joined bool // all events that wait go in one write
-	Uring  bool // io_uring SENDs in place of write(2)
 }
 
 // Floor is one floor server. Any goroutine.
@@ -34,8 +33,7 @@ type Floor struct {
 	closed     bool
 }
 
-// New starts the threads. It fails with [ErrUringUnavailable] if a ring is
-// asked for and the system does not offer it.
+// New starts the threads.
 func New(c Config) (*Floor, error) {
 	if c.Loops < 1 {
 		return nil, fmt.Errorf("floor: %d loops, at least 1 is needed", c.Loops)

@@ -2,14 +2,11 @@ package floor
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/sluice-relay/sluice/bench/rivals/intake"
 )
@@ -19,10 +16,8 @@ const patience = 2 * time.Minute
 
 // configs are all floors.
 var configs = map[string]Config{
-	"single":       {Loops: 1},
-	"joined":       {Loops: 1, Joined: true},
-	"single-uring": {Loops: 1, Uring: true},
-	"joined-uring": {Loops: 1, Joined: true, Uring: true},
+	"single": {Loops: 1},
+	"joined": {Loops: 1, Joined: true},
 }
 
 // forEach runs a test on all floors.
@@ -30,9 +25,6 @@ func forEach(t *testing.T, test func(t *testing.T, f *Floor)) {
 	for name, c := range configs {
 		t.Run(name, func(t *testing.T) {
 			f, err := New(c)
-			if errors.Is(err, ErrUringUnavailable) {
-				t.Skip(err)
-			}
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -121,20 +113,6 @@ func TestShortWrites(t *testing.T) {
 	})
 }
 
-// TestMoreThanARing fills more than one batch of SENDs.
-func TestMoreThanARing(t *testing.T) {
-	forEach(t, func(t *testing.T, f *Floor) {
-		conns := make([]net.Conn, 2*ringEntries+3)
-		for i := range conns {
-			conns[i] = connect(t, f, "")
-		}
-		frames := publish(f, 0, 5, 300)
-		for i, c := range conns {
-			expect(t, fmt.Sprint("consumer ", i), c, frames)
-		}
-	})
-}
-
 // TestTopics checks who gets what, with joined frames of several topics.
 func TestTopics(t *testing.T) {
 	forEach(t, func(t *testing.T, f *Floor) {
@@ -191,29 +169,5 @@ func TestConfigIsChecked(t *testing.T) {
 	if f, err := New(Config{}); err == nil {
 		f.Close()
 		t.Error("no error for 0 loops")
-	}
-}
-
-// TestRingErrors checks that a ring's failure is told from a result's.
-func TestRingErrors(t *testing.T) {
-	r, err := newRing()
-	if errors.Is(err, ErrUringUnavailable) {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	var result int32
-	r.prepare(submission{opcode: opSend, fd: -1})
-	if err := r.flush(func(_ uint64, res int32) { result = res }); err != nil {
-		t.Fatal(err)
-	}
-	if result != -int32(unix.EBADF) {
-		t.Errorf("SEND to no descriptor: %d, want %d", result, -int32(unix.EBADF))
-	}
-	r.close()
-	r.filled, r.sqTail = 1, new(uint32)
-	if err := r.flush(func(uint64, int32) {}); !errors.Is(err, unix.EBADF) {
-		t.Errorf("closed ring: %v", err)
 	}
 }

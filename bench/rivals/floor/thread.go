@@ -29,9 +29,8 @@ type event struct {
 type thread struct {
 	// immutable after construction
 	joined bool
-	write  writer // how a group is written to
-	poll   int    // epoll set of all consumers, edge-triggered, and bell
-	bell   int    // eventfd that ends a sleep
+	poll   int // epoll set of all consumers, edge-triggered, and bell
+	bell   int // eventfd that ends a sleep
 	inbox  chan event
 	ended  chan struct{}
 
@@ -52,7 +51,7 @@ type thread struct {
 	ready  [readyEvents]unix.EpollEvent
 }
 
-// startThread starts a thread, with its ring if one is asked for.
+// startThread starts a thread.
 func startThread(c Config) (*thread, error) {
 	t := &thread{
 		joined: c.Joined,
@@ -62,16 +61,15 @@ func startThread(c Config) (*thread, error) {
 		groups: make(map[string][]*consumer),
 	}
 	started := make(chan error)
-	go t.main(c.Uring, started)
+	go t.main(started)
 	return t, <-started
 }
 
-// main runs the thread. It never unlocks, so the OS thread that owns the ring
-// exits with it.
-func (t *thread) main(uring bool, started chan<- error) {
+// main runs the thread. It never unlocks, so the OS thread exits with it.
+func (t *thread) main(started chan<- error) {
 	runtime.LockOSThread()
 	defer close(t.ended)
-	err := t.open(uring)
+	err := t.open()
 	started <- err
 	if err == nil {
 		t.run()
@@ -79,25 +77,16 @@ func (t *thread) main(uring bool, started chan<- error) {
 	t.shut()
 }
 
-// open makes the epoll set, the bell and the writer.
-func (t *thread) open(uring bool) (err error) {
+// open makes the epoll set and the bell.
+func (t *thread) open() (err error) {
 	t.poll, t.bell = -1, -1
-	t.write = plainWriter{t}
 	if t.poll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 		return err
 	}
 	if t.bell, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
 		return err
 	}
-	if err = t.watch(t.bell); err != nil || !uring {
-		return err
-	}
-	r, err := newRing()
-	if err != nil {
-		return err
-	}
-	t.write = &ringWriter{thread: t, ring: r}
-	return nil
+	return t.watch(t.bell)
 }
 
 // watch adds a descriptor to the epoll set: an edge when it becomes readable
@@ -226,9 +215,9 @@ func (t *thread) admit() {
 // passSingle writes each taken event alone.
 func (t *thread) passSingle() {
 	for _, e := range t.taken {
-		t.write.all(t.groups[""], e.frame)
+		t.writeAll(t.groups[""], e.frame)
 		if e.topic != "" {
-			t.write.all(t.groups[e.topic], e.frame)
+			t.writeAll(t.groups[e.topic], e.frame)
 		}
 	}
 }
@@ -239,10 +228,10 @@ func (t *thread) passJoined() {
 		return
 	}
 	if g := t.groups[""]; len(g) > 0 {
-		t.write.all(g, t.joint.all(t.taken))
+		t.writeAll(g, t.joint.all(t.taken))
 	}
 	for topic, frames := range t.joint.byTopic(t.taken, t.groups) {
-		t.write.all(t.groups[topic], frames)
+		t.writeAll(t.groups[topic], frames)
 	}
 }
 
@@ -251,9 +240,6 @@ func (t *thread) shut() {
 	t.admit()
 	for _, c := range t.byFD {
 		_ = unix.Close(c.fd)
-	}
-	if w, ok := t.write.(*ringWriter); ok {
-		w.ring.close()
 	}
 	for _, fd := range []int{t.poll, t.bell} {
 		if fd >= 0 {

@@ -33,7 +33,6 @@ const (
 	V1130 = "03a7febe760445cad7fcbab98e940d08cc9644a8"
 
 	// Previous is the only release that must run beside this version, or after it.
-	// RESTART_BASE in bench/bench.mk names it too.
 	Previous = V1130
 )
 

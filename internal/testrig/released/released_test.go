@@ -17,7 +17,6 @@ func (r skipRecorder) Skip(args ...any) {
 	r.SkipNow()
 }
 
-// "make bench-restart" runs this test to build its base.
 func TestProgramBuildsTheRelease(t *testing.T) {
 	out, err := exec.Command(Program(t, Previous), "--help").CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "serve") {
