@@ -57,9 +57,8 @@ func checkFramework(t *testing.T, framework otlptest.Framework, exported func(sc
 }
 
 func TestGoExporter(t *testing.T) {
-	variable := otlptest.VercelAISDK.Packages.Variable
-	if os.Getenv(variable) == "" {
-		t.Skipf("%s is not set: run make test-clients", variable)
+	if os.Getenv("SLUICE_CLIENTS") == "" {
+		t.Skip("SLUICE_CLIENTS is not set: run make test-clients")
 	}
 	if out, err := exec.Command("go", "-C", "testdata/goagent", "mod", "download").CombinedOutput(); err != nil {
 		t.Skipf("cannot fetch the Go exporter: %v\n%s", err, out)
