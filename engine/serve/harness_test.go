@@ -27,6 +27,7 @@ const patience = time.Minute
 type manualClock struct {
 	mu     sync.Mutex
 	now    time.Time
+	tick   time.Duration // passes at each reading
 	alarms []*alarm
 }
 
@@ -39,6 +40,7 @@ type alarm struct {
 func (c *manualClock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.now = c.now.Add(c.tick)
 	return c.now
 }
 

@@ -106,6 +106,7 @@ var letterTable = adminapi.Table{
 
 func (r *running) fillLetters(_ context.Context, t *adminapi.Table, _ string) error {
 	letters, err := r.log.DeadLetterHeads(report.TopRows)
+	t.Total = max(len(letters), int(r.log.Stats().Dead))
 	for _, l := range letters {
 		t.Rows = append(t.Rows, adminapi.Row{Key: strconv.FormatInt(l.Number, 10), Cells: []any{
 			report.TimeCell(l.StoredAt), report.TextCell(l.Original), report.TextCell(l.Subscription), cmp.Or(l.Fleet, auth.DefaultFleet), report.TextCell(l.Tenant),

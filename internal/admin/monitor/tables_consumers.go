@@ -40,7 +40,8 @@ type listedConsumer struct {
 func (c listedConsumer) waitsInRelay() bool { return c.CatchingUp || c.LagEvents+c.QueuedBytes > 0 }
 
 func (m *Monitor) fillConsumers(ctx context.Context, t *adminapi.Table, fleet string) error {
-	list, missing := m.askSlowest(ctx, fleet)
+	list, total, missing := m.askSlowest(ctx, fleet)
+	t.Total = total
 	slices.SortFunc(list, func(a, b listedConsumer) int {
 		return cmp.Or(serve.CompareBacklog(&a.Consumer, &b.Consumer), cmp.Compare(a.loop, b.loop), cmp.Compare(a.ID, b.ID))
 	})
@@ -70,18 +71,25 @@ func (m *Monitor) fillConsumers(ctx context.Context, t *adminapi.Table, fleet st
 	return nil
 }
 
-// askSlowest returns each loop's slowest consumers, and how many loops did not
-// answer.
-func (m *Monitor) askSlowest(ctx context.Context, fleet string) (list []listedConsumer, missing int) {
-	return gatherLists(ctx, m.loops, func(ctx context.Context, w *serve.Worker, answer func([]listedConsumer)) {
-		w.SurveySlowest(report.TopRows, kernelProbes/len(m.Workers)+1, fleet).Run(ctx, func(slowest []serve.Listed) {
-			var part []listedConsumer
-			for i := range slowest {
-				part = append(part, listedConsumer{&slowest[i], w.Loop().ID})
-			}
-			answer(part)
+// askSlowest returns each loop's slowest consumers, how many consumers the loops have
+// in all, and how many loops did not answer.
+func (m *Monitor) askSlowest(ctx context.Context, fleet string) (list []listedConsumer, total, missing int) {
+	type part struct {
+		serve.Slowest
+		loop int
+	}
+	parts, missing := gatherLists(ctx, m.loops, func(ctx context.Context, w *serve.Worker, answer func([]part)) {
+		w.SurveySlowest(report.TopRows, kernelProbes/len(m.Workers)+1, fleet).Run(ctx, func(slowest serve.Slowest) {
+			answer([]part{{slowest, w.Loop().ID}})
 		})
 	})
+	for _, p := range parts {
+		total += p.Total
+		for i := range p.Top {
+			list = append(list, listedConsumer{&p.Top[i], p.loop})
+		}
+	}
+	return list, total, missing
 }
 
 // consumerPrefix begins the IDs of a loop's consumers. It includes the relay's

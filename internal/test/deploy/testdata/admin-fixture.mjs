@@ -108,17 +108,21 @@ export async function pushTwice(ownerId) {
 }
 
 /**
- * Publishes an aepws event to a subscriber that never acknowledges it.
+ * Publishes an aepws event to subscribers that never acknowledge it.
  * @param {string} id
+ * @param {number} subscribers
  */
-export async function leaveUnacknowledged(id) {
-	const socket = new WebSocket(`ws://${relay}/aep?session_id=billing`, "aep-0.1");
-	await once(socket, "open");
-	socket.send(JSON.stringify({ type: "subscription.requested", payload: { types: "task.*", delivery_mode: "at_least_once" } }));
-	for await (const [message] of on(socket, "message")) {
-		if (JSON.parse(message).type === "subscription.created") break;
-	}
-	socket.send(JSON.stringify({ aep_version: "0.1", id, type: "task.progress", source: "agent:7", created_at: new Date(), payload: {} }));
+export async function leaveUnacknowledged(id, subscribers) {
+	const [first] = await Promise.all(Array.from({ length: subscribers }, async (_, i) => {
+		const socket = new WebSocket(`ws://${relay}/aep?session_id=billing${i}`, "aep-0.1");
+		await once(socket, "open");
+		socket.send(JSON.stringify({ type: "subscription.requested", payload: { types: "task.*", delivery_mode: "at_least_once" } }));
+		for await (const [message] of on(socket, "message")) {
+			if (JSON.parse(message).type === "subscription.created") break;
+		}
+		return socket;
+	}));
+	first.send(JSON.stringify({ aep_version: "0.1", id, type: "task.progress", source: "agent:7", created_at: new Date(), payload: {} }));
 }
 
 /**

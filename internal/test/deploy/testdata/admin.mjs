@@ -60,6 +60,8 @@ async function stalledConsumerIsEnded() {
 	await open();
 	const row = consumers.filter({ hasText: "sleepy" });
 	assert.equal(await row.count(), 0);
+	await page.locator("[data-table=consumers] .count", { hasText: /^20 of 101$/ }).waitFor();
+	await until(async () => (await consumers.locator("[data-column=stalled]").allInnerTexts()).every((text) => text === "0 s"));
 
 	stalled.pause();
 	await until(async () => {
@@ -126,9 +128,10 @@ async function namesStayTextAndFit() {
 
 async function storesAreListedAndCompacted() {
 	await pushTwice("ada");
-	await leaveUnacknowledged("<b>invoice</b>");
+	await leaveUnacknowledged("<b>invoice</b>", 25);
 	await open();
-	await page.locator("[data-table=dead-letters] td", { hasText: "<b>invoice</b>" }).waitFor();
+	await page.locator("[data-table=dead-letters] td", { hasText: "<b>invoice</b>" }).first().waitFor();
+	await page.locator("[data-table=dead-letters] .count", { hasText: /^20 of 25$/ }).waitFor();
 	await page.locator("[data-table=owners] tr", { hasText: "ada" }).locator("[data-column=events]", { hasText: "2" }).waitFor();
 	for (const store of ["sync", "aepws"]) await page.locator(`li[data-series="commits.${store}"]`).waitFor();
 	await page.click("[data-action=compact]");
