@@ -7,11 +7,14 @@ import { placeKey } from "./wire.mjs";
 
 /** @import {Place, Row} from "./wire.mjs" */
 
-// A UUID, a hash or trace ID, a ULID, or an ID of OpenCode.
-const generated = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{16}|\b[0-7][\dA-HJKMNP-TV-Z]{25}\b|\bses_[\da-f]{12}[\da-z]{14}\b/i;
+// A UUID, a ULID, or an ID of OpenCode.
+const generated = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|\b(?!\d+\b)[0-7][\dA-HJKMNP-TV-Z]{25}\b|\bses_[\da-f]{12}[\da-z]{14}\b/i;
+
+/** A hash or a trace ID has letters between its digits. An order's number has none, even beside a word. @param {string} name */
+const hasHash = (name) => name.match(/[\da-f]{16,}/gi)?.some((run) => /\d[a-f]+\d/i.test(run));
 
 /** Returns a name unless a machine made it up. @param {string} [name] */
-export const meaningful = (name = "") => (generated.test(name) ? "" : name);
+export const meaningful = (name = "") => (generated.test(name) || hasHash(name) ? "" : name);
 
 /** A kept question bears the name of the session that asked it. @param {Pick<Row, "session" | "agent" | "title" | "label" | "started" | "parent" | "questions">} row */
 export function nameOf(row) {
