@@ -167,6 +167,10 @@ func (c *call) reportDelivered(count int, via string) {
 		d := c.emit(delivered, via, object{"queued_ms": c.since(in.queued), "via": via})
 		d.causedBy(order{in.Command, in.By})
 		d.Severity, d.Metadata = "notice", []string{"queued_ms", "via"}
+		if via == "context" { // otherwise the text becomes a prompt
+			d.Data["text"] = in.text
+			d.Redacted = []string{"text"}
+		}
 	}
 }
 

@@ -240,13 +240,15 @@ func TestSTEER2HeldCallNeverRunsWithoutResume(t *testing.T) {
 func TestSayAddsContextForTheMainAgent(t *testing.T) {
 	r := newSteeredRig(t, codex)
 	r.say("one")
-	r.order(aep.InstructType("codex"), `"data":{"text":"two"}`)
+	r.order(aep.InstructType("codex"), `"data":{"text":"two a@example.com"}`)
 	r.say(strings.Repeat("x", aep.MaxInstructionBytes))
 	r.expect(r.fire("PostToolUse"), "tool.completed")
 	r.expectReplies(r.await("t", "PostToolUse", byChild))
 	result := r.await("a", "PostToolUse")
-	r.expectReplies(result, "a", `{"hookSpecificOutput":{"additionalContext":`+string(encode(preamble+"one\n\ntwo"))+`,"hookEventName":"PostToolUse"}}`)
-	wantJSON(t, published(r.expect(result, "tool.completed "+delivered+" x.codex.instruction.delivered"), "full"), `{"queued_ms":0,"via":"context"}`)
+	r.expectReplies(result, "a", `{"hookSpecificOutput":{"additionalContext":`+string(encode(preamble+"one\n\ntwo a@example.com"))+`,"hookEventName":"PostToolUse"}}`)
+	outcome := r.expect(result, "tool.completed "+delivered+" x.codex.instruction.delivered")
+	wantJSON(t, published(outcome, "metadata"), `{"queued_ms":0,"via":"context"}`)
+	wantJSON(t, published(outcome, "redacted"), `{"queued_ms":0,"text":"two [REDACTED:pii]","via":"context"}`)
 	r.expect(r.await("b", "PreToolUse"), "tool.requested "+delivered)
 }
 

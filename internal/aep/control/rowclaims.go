@@ -28,6 +28,9 @@ func localClaim(f *hub.Fleet, session string) (c summary.Claim) {
 	})
 	if hello != nil && summary.OriginOf(session).TakesCommands() {
 		c.Commands = commandsText(hello.Accepts)
+		if c.Commands != "" && hello.KeepsSessions {
+			c.Commands += `,"ends_sessions":false`
+		}
 	}
 	return c
 }

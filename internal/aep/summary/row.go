@@ -183,5 +183,7 @@ func (c *content) SetClaim(cl Claim) {
 // Claim is what a row says about the sockets that claim its session.
 type Claim struct {
 	Connected bool
-	Commands  string // a JSON array, or "" for none
+	// Commands is "" for none, or a JSON array, which the member ends_sessions may follow.
+	// Nodes pass it on unread.
+	Commands string
 }

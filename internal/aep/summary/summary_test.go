@@ -217,11 +217,15 @@ func TestHeardFollowsEventsHeartbeatsAndClaims(t *testing.T) {
 		agent := r.Upgrade()
 		agent.Say(aeptest.HelloAccepting("s", `"control.cancel","nonsense","x.acme.control.say"`))
 		after(0, true, "s")
-		wantRow(r, `"connected":true`, `"commands":["control.cancel","x.acme.control.say"]`)
+		wantRow(r, `"connected":true`, `"commands":["control.cancel","x.acme.control.say"]`, `!"ends_sessions"`)
 		agent.Reset()
 		r.Run()
 		after(0, false, "s")
 		wantRow(r, `!"connected"`, `!"commands"`)
+
+		r.Upgrade().Say(strings.Replace(aeptest.HelloAccepting("s", `"control.cancel"`), `"sessions"`, `"ends_sessions":false,"sessions"`, 1))
+		after(0, true, "s")
+		wantRow(r, `"commands":["control.cancel"]`, `"ends_sessions":false`)
 	})
 }
 

@@ -70,6 +70,20 @@ func TestTheOutcomesOfACommand(t *testing.T) {
 			t.Errorf("the message lacks the handler's: %s", f.Message)
 		}
 		alice.begin("command", object{"session": "s", "type": "control.cancel"}).fails("rejected/unsupported")
+
+		// Only the row of a client that would reject that says so (R1105).
+		ender := team.join("alice", object{"commands": []string{"control.cancel"}})
+		ender.emit("t", "session.started")
+		ender.do("flush", nil)
+		poll.Until(t, "both rows have their commands", func() bool {
+			return strings.Count(string(team.listing("/sessions")), `"commands":`) == 2
+		})
+		for _, row := range decode[struct{ Sessions []object }](t, team.listing("/sessions")).Sessions {
+			if (row["ends_sessions"] == false) != (row["session"] == "s") {
+				t.Errorf("the row is %v", row)
+			}
+		}
+
 		alice.begin("command", object{"session": "s", "type": "control.pause"}).fails("refused/unsupported")
 		alice.begin("command", object{"session": "s", "type": "run.started"}).fails("usage")
 		bob.begin("command", object{"session": "s", "type": vendorCommand}).fails("refused/unauthorized")

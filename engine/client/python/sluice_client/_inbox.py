@@ -80,6 +80,7 @@ class Inbox:
         self, sessions: Sessions[Session], handlers: Mapping[str, Handler]
     ) -> None:
         self.accepts = list(dict.fromkeys([RESPOND, CANCEL, *handlers]))
+        self.ends_sessions = CANCEL in handlers
         self._sessions = sessions
         self._guard = sessions.relay.guard
         self._handlers = dict(handlers)

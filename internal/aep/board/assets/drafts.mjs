@@ -1,5 +1,5 @@
-// What the user has typed and not delivered. It stays in this tab, also across a
-// reload, and belongs to one sign-in.
+// What the user has typed and not delivered, and her searches. They stay in this tab, also
+// across a reload, and belong to one sign-in. An address would keep them in the browser's history.
 
 import { signInID, stored, token } from "./token.mjs";
 import { record, remember, text } from "./wire.mjs";

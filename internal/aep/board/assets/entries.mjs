@@ -8,6 +8,7 @@ import { explainRejection } from "./commands.mjs";
 import { differ } from "./consent.mjs";
 import { describeEnding } from "./ending.mjs";
 import { withLabels } from "./form.mjs";
+import { sentWords } from "./instructions.mjs";
 import { meaningful } from "./names.mjs";
 import { addPiece, completeDraft, dropDrafts, interruptDrafts, isPiece, messageKey, shortfallOf } from "./pieces.mjs";
 import { readPrompt } from "./prompt.mjs";
@@ -50,6 +51,8 @@ import { capital, causeOf, excerpt, joined, replyOf, replyTypes, span } from "./
  * @property {Map<string, Entry>} unended the latest call with each `call_id`, until it ends
  * @property {Map<string, Draft>} drafts
  * @property {Entry} [reply] the latest
+ * @property {Map<string, Entry>} instructions by the ID of their command
+ * @property {Entry} [nextPrompt] the instruction that may start the next run
  * @property {boolean} showsDebug
  * @property {AgentEvent} [pause] the one in force
  * @property {boolean} [hasPaused] the agent has reported a pause as its row needs it
@@ -256,6 +259,32 @@ function addReply(folding, entry) {
 	folding.reply = entry;
 }
 
+/** Adds an instruction whose words are known, or its outcome (R2169). Reports whether the event is one of those. @param {Folding} folding @param {AgentEvent} event */
+function addInstruction(folding, event) {
+	const { type, cause, subject, data } = event;
+	const state = /(?:^control(?=\.accepted)|\.instruction)\.(accepted|delivered|dropped)$/.exec(type)?.[1];
+	if (!state || !cause) return false;
+	const known = folding.instructions.get(cause);
+	const said = known?.said || sentWords(event) || (state === "delivered" ? text(data?.text) : "");
+	if (!said || (known && state === "accepted")) return false;
+	/** @type {Entry} */
+	const entry = known ?? { event, kind: "user", what: "Instruction", detail: "", said };
+	if (!known) folding.entries.push(entry);
+	folding.instructions.set(cause, entry);
+	const isDropped = state === "dropped";
+	Object.assign(entry, { how: joined(actorOf(event), state, isDropped && prose(data?.reason, subject)), tone: isDropped ? "bad" : undefined });
+	folding.nextPrompt = isDropped || subject === "context" ? undefined : entry;
+	touch(folding, entry);
+	return true;
+}
+
+/** Leaves out the words of a run's prompt if an instruction already shows them. @param {Folding} folding @param {Entry} entry */
+function notePrompt(folding, entry) {
+	const isRepeat = entry.said?.trim() === folding.nextPrompt?.said?.trim();
+	if (isRepeat) Object.assign(entry, { kind: "run", what: "Run started", said: "" });
+	folding.nextPrompt = undefined;
+}
+
 /** Adds any other entry. @param {Folding} folding @param {Entry} entry @param {AgentEvent | undefined} previous */
 function addNote(folding, entry, previous) {
 	const { entries, started, calls, subagents, reply } = folding;
@@ -361,7 +390,7 @@ function addEvent(folding, event) {
 		touch(folding, drafts.get(messageKey(event))?.entry);
 		return;
 	}
-	if (isSkipped(event) || (!folding.showsDebug && isDebugOnly(event))) return;
+	if (addInstruction(folding, event) || isSkipped(event) || (!folding.showsDebug && isDebugOnly(event))) return;
 	const asked = endingTypes.includes(event.type) && started.get(keyOf("question", event.subject));
 	if (asked) {
 		settle(asked, event);
@@ -370,6 +399,7 @@ function addEvent(folding, event) {
 	}
 	const [entry, key] = entryOf(event);
 	if (event.type === "control.rejected") entry.detail = prose(withLabels(entry.detail, openQuestions(folding)));
+	if (event.type === "run.started") notePrompt(folding, entry);
 	touch(folding, started.get(key)); // a question may dispute an earlier one
 	if (entry.kind === "asked") addQuestion(folding, entry, key);
 	else if (entry.kind === "reply") addReply(folding, entry);
@@ -381,7 +411,7 @@ function addEvent(folding, event) {
 /** @param {boolean} showsDebug @returns {Folding} */
 export const newFolding = (showsDebug) => ({
 	showsDebug, entries: [], started: new Map(), calls: new Map(), subagents: new Map(), unended: new Map(), drafts: new Map(),
-	restart: 0, runEpochs: new Map(), changed: new Set(),
+	instructions: new Map(), restart: 0, runEpochs: new Map(), changed: new Set(),
 });
 
 /** Adds the next events, and returns the entries that they may have changed. @param {Folding} folding @param {AgentEvent[]} events oldest first */

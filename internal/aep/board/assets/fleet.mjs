@@ -3,6 +3,7 @@
 
 import { addressOf } from "./address.mjs";
 import { children, find, renderList, setText } from "./dom.mjs";
+import { draftOf, setDraft } from "./drafts.mjs";
 import { earlierDays } from "./earlier.mjs";
 import { keptOf, untakenNote } from "./kept.mjs";
 import { failureOf, knownPauseTime } from "./lastrun.mjs";
@@ -26,12 +27,13 @@ const fewestRows = 3;
 const moreRows = 50;
 const moreGroups = 24;
 const minute = 60_000;
+const searchName = keyOf("search");
+const stateName = keyOf("state");
 
 const search = /** @type {HTMLInputElement} */ (find("#search"));
 const projects = find("#groups");
 /** @type {boolean | undefined} at the projects, when the redraw began */
 let isAimed;
-let onlyState = "";
 let groupLimit = moreGroups;
 
 /** @param {string} a @param {string} b */
@@ -126,11 +128,13 @@ const countIn = (all, state) => all.reduce((n, row) => n + Number(stateOf(row) =
 export function showFleet() {
 	isAimed ??= isAimedAt(projects);
 	const all = [...listed().values()];
+	const onlyState = draftOf(stateName);
+	if (search.value !== draftOf(searchName)) search.value = draftOf(searchName);
 	const terms = search.value.toLowerCase().split(/\s+/).filter(Boolean);
 	const matches = (/** @type {Row} */ row) => (!onlyState || stateOf(row) === onlyState) && terms.every((term) => searchText(row).includes(term));
 	const found = all.filter(matches);
 	const groups = steadied(projects, grouped(found), (group) => group.key);
-	showStates(all);
+	showStates(all, onlyState);
 	const sessions = count(all.length, "session");
 	setText(find("#fleet-count"), found.length < all.length ? `${number(found.length)} of ${sessions}` : sessions);
 	setText(find("#no-match"), found.length || !all.length ? "" : "No current session matches.");
@@ -142,8 +146,8 @@ export function showFleet() {
 	renderList(find("#days"), "group", days, (day) => day.key, (element, day) => showGroup(element, day, Infinity));
 }
 
-/** @param {Row[]} all */
-function showStates(all) {
+/** @param {Row[]} all @param {string} onlyState */
+function showStates(all, onlyState) {
 	const counts = Object.fromEntries(states.map((state) => [state, 0]));
 	for (const row of all) counts[stateOf(row)]++;
 	const tiles = states.map((state) => ({ state, n: counts[state] })).filter(({ state, n }) => n || state === onlyState || !rareStates.includes(state));
@@ -152,7 +156,7 @@ function showStates(all) {
 		showState(find(".state", button), state);
 		button.ariaPressed = String(state === onlyState);
 		button.onclick = () => {
-			onlyState = state === onlyState ? "" : state;
+			setDraft(stateName, state === draftOf(stateName) ? "" : state);
 			repaint();
 		};
 	});
@@ -212,7 +216,10 @@ export function showState(element, state, detail) {
 	setText(element, joined(capital(state), detail));
 }
 
-search.oninput = () => repaint();
+search.oninput = () => {
+	setDraft(searchName, search.value);
+	repaint();
+};
 find("#groups-more").onclick = () => {
 	const first = groupLimit;
 	groupLimit += moreGroups;

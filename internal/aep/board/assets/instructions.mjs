@@ -6,7 +6,7 @@ import { newCommand, noteEffect } from "./commands.mjs";
 import { draftOf, setDraft } from "./drafts.mjs";
 import { repaint } from "./paint.mjs";
 import { persistently } from "./retry.mjs";
-import { keyOf, placeKey, text } from "./wire.mjs";
+import { keyOf, placeKey, remember, text } from "./wire.mjs";
 
 /** @import {AgentEvent, Place} from "./wire.mjs" */
 /** @typedef {Place & {id: string, words: string, isAccepted: boolean}} Sent An instruction without an outcome. id is its command's. */
@@ -18,6 +18,8 @@ const maxSent = 64;
 const sending = new Set();
 /** @type {Map<string, object>} each session's running lookup, by placeKey */
 const lookups = new Map();
+/** @type {Map<string, Sent>} those that are no longer stored, by ID */
+const settled = new Map();
 
 /** @param {Place} place */
 const typedName = (place) => keyOf("typed", placeKey(place));
@@ -35,7 +37,16 @@ const sentTo = (place) => allSent().filter((one) => placeKey(one) === placeKey(p
 const keep = (all) => setDraft(sentName, all.length ? JSON.stringify(all.slice(-maxSent)) : "");
 
 /** @param {Sent} sent */
-const forget = ({ id }) => keep(allSent().filter((one) => one.id !== id));
+function forget(sent) {
+	remember(settled, sent.id, sent, maxSent);
+	keep(allSent().filter((one) => one.id !== sent.id));
+}
+
+/** Returns the words of the instruction that caused an event, if this tab has sent it. No relay stores a command. @param {AgentEvent} event */
+export function sentWords({ cause = "", session }) {
+	const sent = settled.get(cause) ?? allSent().find(({ id }) => id === cause);
+	return sent && sent.session === session ? sent.words : "";
+}
 
 /** Returns an instruction to its box, before what has been typed since. @param {Sent} sent */
 function putBack(sent) {

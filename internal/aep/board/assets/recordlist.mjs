@@ -2,6 +2,7 @@
 
 import { addressOf } from "./address.mjs";
 import { byIndex, find, renderList, setText } from "./dom.mjs";
+import { draftOf, setDraft } from "./drafts.mjs";
 import { zone } from "./format.mjs";
 import { paintNow } from "./paint.mjs";
 import { maxRecords, newListing, readOn } from "./records.mjs";
@@ -23,6 +24,7 @@ const beginning = Date.UTC(2000, 0);
 const controls = ["whose", "period", "first", "last", "search"].map((name) => /** @type {HTMLInputElement} */ (find(`#records-${name}`)));
 const [whose, period, first, last, search] = controls;
 const list = find("#record-list");
+const choicesName = keyOf("records");
 
 /** @type {{choice: string, listing: Listing} | undefined} */
 let shown;
@@ -60,6 +62,8 @@ function listingFor(asker) {
 		lastAsker = place;
 		period.value = place ? "" : "14"; // the default timeout
 		search.value = "";
+		const [chosenFor, ...values] = JSON.parse(draftOf(choicesName) || "[]");
+		if (chosenFor === place) controls.forEach((control, i) => (control.value = values[i]));
 	}
 	const choice = keyOf(place, whose.value, period.value, first.value, last.value);
 	if (shown?.choice === choice) return shown.listing;
@@ -138,7 +142,12 @@ function showRecord(entry, approval) {
 	});
 }
 
-for (const control of controls) control.oninput = paintNow;
+for (const control of controls) {
+	control.oninput = () => {
+		setDraft(choicesName, JSON.stringify([lastAsker, ...controls.map(({ value }) => value)]));
+		paintNow();
+	};
+}
 find("#records-retry").onclick = () => {
 	forgetRecords();
 	paintNow();

@@ -10,7 +10,7 @@ import { keptOf } from "./kept.mjs";
 import { paintNow } from "./paint.mjs";
 import { guardPresses } from "./pressguard.mjs";
 import { awaitsOthers, questions } from "./questions.mjs";
-import { ceiling, codingTools, isForOthers, relay } from "./rows.mjs";
+import { awaited, ceiling, codingTools, isForOthers, relay } from "./rows.mjs";
 import { isKept, placeKey, remember } from "./wire.mjs";
 import { withdraw } from "./withdraw.mjs";
 import { count, number } from "./words.mjs";
@@ -35,7 +35,8 @@ const attemptsBySession = new Map();
 let withdrawals = [];
 /**
  * What Stop is asking the user to confirm. A question that comes later is no part of it.
- * @type {{endsSession: boolean, hasStoppedRun: boolean, kept: Set<string>} | undefined}
+ * stopsSession is a cancel for the whole session, where no run is open.
+ * @type {{stopsSession: boolean, hasStoppedRun: boolean, kept: Set<string>} | undefined}
  */
 let asking;
 
@@ -86,13 +87,14 @@ function stakesOf(kept) {
 	return part((row) => theirs.has(placeKey(row)), "for other people") + part((row) => !row.open_questions, "already allowed") + doubt;
 }
 
-/** Asks whether to end more than a run (R5082). @param {NonNullable<typeof asking>} asked @param {Row[]} kept */
-function wordEnding({ endsSession, hasStoppedRun }, kept) {
+/** Asks whether to end more than a run (R5082). @param {NonNullable<typeof asking>} asked @param {Row[]} kept @param {Row | undefined} row */
+function wordEnding({ stopsSession, hasStoppedRun }, kept, row) {
 	const all = count(kept.length, "kept question");
 	const withdrawal = hasStoppedRun ? `Also withdraw this session’s ${all}?` : `Withdraw ${all}?`;
-	const question = endsSession ? `No run is open. End the whole session${kept.length > 0 ? `, and withdraw its ${all}` : ""}?` : withdrawal;
+	const [action, label] = row?.ends_sessions === false ? [`Dismiss the session’s ${count(awaited(row), "question")}`, "Dismiss"] : ["End the whole session", "End session"];
+	const question = stopsSession ? `No run is open. ${action}${kept.length > 0 ? `, and withdraw its ${all}` : ""}?` : withdrawal;
 	setText(find("#ending p"), kept.length > 0 ? `${question}${stakesOf(kept)} No worker will get an answer.` : question);
-	setText(find("#end"), endsSession ? "End session" : "Withdraw");
+	setText(find("#end"), stopsSession ? label : "Withdraw");
 	setText(find("#end-cancel"), hasStoppedRun ? "Keep" : "Cancel");
 }
 
@@ -145,8 +147,8 @@ export function showSteering(place, row, events, { entries, hasPaused }) {
 	const offersBoth = mayBePaused && !row?.paused && accepted.includes("control.resume");
 	const say = sayType(row);
 	const run = row?.run ? currentRun(row.run, events) : runToStop(entries, isCodingTool);
-	// The adapter cannot end a coding tool's session (R2168).
-	const mayEnd = !!row && row.state !== "idle" && !isCodingTool;
+	// The adapter cannot end a coding tool's session. Another agent that cannot may still give up a question (R2168).
+	const mayEnd = !!row && row.state !== "idle" && !isCodingTool && (row.ends_sessions !== false || awaited(row) > 0);
 	const isQuestion = isKept(place.session);
 	const stopsAgent = !isQuestion && accepted.includes("control.cancel") && (!!run || mayEnd);
 	const stopsRun = stopsAgent && !!run;
@@ -158,8 +160,8 @@ export function showSteering(place, row, events, { entries, hasPaused }) {
 	showInstruction(message, place);
 	const hasBox = say !== undefined || message.value !== ""; // what cannot be sent can still be copied
 	const doomed = kept.filter(({ session }) => asking?.kept.has(session));
-	if (asking?.endsSession ? !stopsAgent || stopsRun : doomed.length === 0) asking = undefined;
-	if (asking) wordEnding(asking, doomed);
+	if (asking?.stopsSession ? !stopsAgent || stopsRun : doomed.length === 0) asking = undefined;
+	if (asking) wordEnding(asking, doomed, row);
 	offer("#ending", asking !== undefined);
 	offer("#pause", accepted.includes(toggle));
 	offer("#resume", offersBoth);
@@ -189,7 +191,7 @@ export function showSteering(place, row, events, { entries, hasPaused }) {
 	find("#end").onclick = (click) => {
 		if (!asking || click.detail > 1) return; // it may have come up under a double tap on Stop
 		withdrawals = withdraw(doomed.map(({ session }) => session));
-		if (asking.endsSession) command("control.cancel", { data: { scope: "session" } });
+		if (asking.stopsSession) command("control.cancel", { data: { scope: "session" } });
 		asking = undefined;
 		paintNow();
 	};
@@ -197,7 +199,7 @@ export function showSteering(place, row, events, { entries, hasPaused }) {
 		if (stopGuard.isLate(click)) return;
 		// The agent withdraws the kept questions for which that run waits. Only it knows which those are.
 		if (stopsRun) command("control.cancel", { run, data: { scope: "run" } });
-		asking = { endsSession: stopsAgent && !stopsRun, hasStoppedRun: stopsRun, kept: new Set(kept.map(({ session }) => session)) };
+		asking = { stopsSession: stopsAgent && !stopsRun, hasStoppedRun: stopsRun, kept: new Set(kept.map(({ session }) => session)) };
 		paintNow();
 		if (asking) find("#end-cancel").focus();
 	};

@@ -52,6 +52,7 @@
  * @property {string} [tool]
  * @property {string} [parent]
  * @property {string[]} [commands]
+ * @property {false} [ends_sessions] its agent cancels only runs and questions
  * @property {Usage} [usage]
  * @property {string} [otelSession] set by the page: the same session, as OpenTelemetry reports it
  * @property {number} [open_questions]

@@ -191,7 +191,27 @@ export async function stopEndsARunWithItsQuestion() {
 	await awaitText(page.locator("#ending"), "Also withdraw this session’s 1 kept question? 1 is for other people.");
 	await press(button(page, "Keep"));
 	assert.equal((await ask("job-1", "other", { from: ["guest"] })).state, "open");
+
+	// Without a handler, a client cannot end its session, but it gives up a question.
+	const job = sluice.session("job-2");
+	job.emit("session.started");
+	const second = await openBoard("token=secret-blue&session=job-2");
+	await awaitText(second.locator("#session-state"), "Active");
+	assert(await button(second, "Stop").isHidden(), "the client would refuse it");
+	const asked = job.ask("Go on?").then(() => "answered", () => "dismissed");
+	await press(button(second, "Stop"));
+	await awaitText(second.locator("#ending"), "No run is open. Dismiss the session’s 1 question?");
+	await press(button(second, "Dismiss"));
+	assert.equal(await asked, "dismissed");
 	await sluice.close();
+
+	const ender = await connectClient({ commands: { "control.cancel": ({ session }) => void session.emit("session.ended") } });
+	ender.session("job-2").emit("tool.requested", { tool: { name: "Refund" } });
+	await awaitText(second.locator("#facts"), "Refund");
+	await press(button(second, "Stop"));
+	await press(button(second, "End session"));
+	await awaitText(second.locator("#session-state"), "Ended");
+	await ender.close();
 }
 
 export async function stopWithdrawsAsManyAsItSays() {

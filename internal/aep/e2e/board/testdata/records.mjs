@@ -108,6 +108,10 @@ export async function keptQuestionsAreListed() {
 	await checkAccessible(page);
 	await page.getByRole("searchbox").fill("ZOË waiting");
 	await awaitKeys(page, ["long"]);
+	await page.getByLabel("Asked when").selectOption("Last 90 days");
+	await page.reload();
+	await awaitKeys(page, ["long"]);
+	assert.equal(await page.getByLabel("Asked when").inputValue(), "90");
 	await page.getByRole("searchbox").fill("");
 	await page.getByLabel("Whose").selectOption("My answers");
 	await awaitKeys(page, ["moved", "stopped", "paid"]);

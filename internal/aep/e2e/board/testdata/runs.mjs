@@ -53,7 +53,16 @@ export async function runsEndInTheInbox() {
 	assert.equal(await page.locator("main img[src=x]").count(), 0);
 	await checkAccessible(page);
 	await page.getByLabel("Search").fill("move checkout");
-	await until(async () => (await page.locator("[data-session]:visible").count()) === 1);
+	const awaitFound = (/** @type {number} */ n) => until(async () => (await page.locator("[data-session]:visible").count()) === n);
+	await awaitFound(1);
+	await press(page.locator("#states button", { hasText: "Idle" }));
+	await page.reload();
+	await awaitConnection(page, "live");
+	await awaitText(page.locator("#states [aria-pressed=true]"), "Idle");
+	assert.equal(await page.getByLabel("Search").inputValue(), "move checkout");
+	await awaitFound(1);
+	assert.doesNotMatch(page.url(), /checkout/);
+	await press(page.locator("#states [aria-pressed=true]"));
 
 	// A refused instruction returns to its box, and the entry leaves when the agent goes on.
 	const box = entry(page, done).getByLabel("Next instruction");
@@ -72,6 +81,7 @@ export async function runsEndInTheInbox() {
 	await visit(page, done);
 	await awaitText(page.locator("#entries"), /^Half to even\.$/);
 	await awaitText(page.locator("#entries"), closing);
+	assert.equal(await page.locator("#entries").getByText(/^Half to even\.$/).count(), 1, "the prompt repeats the instruction");
 	await button(page, "Stop").waitFor();
 	await visit(page, broke);
 	await awaitText(page, `Last run failed: 429 ${script}`);

@@ -11,6 +11,7 @@ async function awaitEmptied(page) {
 	await page.getByLabel("Invitation or token").waitFor();
 	const held = await page.evaluate(() => document.documentElement.outerHTML + JSON.stringify([sessionStorage, localStorage]));
 	assert.doesNotMatch(held, /private|secret-blue/);
+	assert.equal(await page.locator("#search").inputValue(), "");
 }
 
 export async function signingOutEndsEveryTab() {
@@ -21,6 +22,7 @@ export async function signingOutEndsEveryTab() {
 	await away.goto("about:blank");
 	const [second, third, other] = [await openTab("session=s1", profile), await openTab("", profile), await openTab("token=secret-wall", profile)];
 	await second.getByLabel("Message to the agent").fill("private words");
+	await third.getByLabel("Search").fill("private search");
 
 	// To stop keeping the token signs nobody out.
 	await third.locator("#keep").uncheck();

@@ -123,9 +123,24 @@ export async function queuedInstructionsReturn() {
 	await page.reload();
 	await awaitText(page, "Run started");
 	assert.equal(await box.inputValue(), "");
+	const entry = (/** @type {string} */ words) => page.locator("#entries .entry", { hasText: words });
+	await awaitText(entry("One"), "accepted");
 	await one("delivered");
 	await two("dropped");
 	await awaitDropped("Two");
+	await awaitText(entry("One"), "delivered");
+	await awaitText(entry("Two"), "dropped");
+
+	// Other tabs have only the words that the agent publishes, and that their ceiling admits.
+	session.emit("x.sluice.instruction.delivered", { via: "context", text: "Mind <b>this</b>" }, { cause: "c1", sluiceby: "bob" });
+	await awaitText(entry("Mind <b>this</b>"), "sent by bob");
+	for (const token of ["secret-wall", "secret-guest"]) {
+		const other = await openBoard(`token=${token}&session=s1`);
+		await awaitText(other, "sent by bob");
+		const shown = await other.locator("#entries").innerText();
+		assert.deepEqual([/One|Two/.test(shown), shown.includes("Mind")], [false, token === "secret-wall"]);
+		await other.close();
+	}
 
 	const three = await queue("Three");
 	await whileOffline(page, () => three("delivered"));
