@@ -205,7 +205,8 @@ export async function stopEndsARunWithItsQuestion() {
 	assert.equal(await asked, "dismissed");
 	await sluice.close();
 
-	const ender = await connectClient({ commands: { "control.cancel": ({ session }) => void session.emit("session.ended") } });
+	const end = (/** @type {{session: {emit: Function}}} */ { session }) => void session.emit("session.ended");
+	const ender = await connectClient({ commands: { "control.cancel": end } });
 	ender.session("job-2").emit("tool.requested", { tool: { name: "Refund" } });
 	await awaitText(second.locator("#facts"), "Refund");
 	await press(button(second, "Stop"));
