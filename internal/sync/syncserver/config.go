@@ -45,8 +45,6 @@ type Config struct {
 	PushesPerMinute      int           // SYNC_PUSHES_PER_MINUTE: per address, 0 for no limit (S55)
 	UploadsPerMinute     int           // SYNC_UPLOADS_PER_MINUTE, likewise
 	RegistrationsPerHour int           // SYNC_REGISTRATIONS_PER_HOUR, likewise
-	// GroupCount is for benchmarks alone: see syncstore.Config.
-	GroupCount int
 }
 
 // DefaultConfig returns the contract's defaults.
@@ -184,7 +182,6 @@ func (c *Config) StoreConfig() syncstore.Config {
 		PullBytes:          c.MaxPullBytes,
 		CompactionInterval: c.CompactionInterval,
 		Synchronous:        c.Synchronous,
-		GroupCount:         c.GroupCount,
 	}
 	// Zero means unlimited in the contract, but the default in the store.
 	out.TotalBytes = cmp.Or(out.TotalBytes, syncstore.Unlimited)

@@ -91,9 +91,6 @@ type Config struct {
 	// already in memory or in the spool, which the caller bounds.
 	QueueCount int
 	QueueBytes int64
-	// GroupCount limits the requests per transaction, default 1,024. Lower it only
-	// to measure the effect of group commit.
-	GroupCount int
 	// Notify, if set, is called on the writer's goroutine after a commit adds
 	// events to an owner or closes it, before the request is answered. It must not
 	// block or call the store. To miss no event, a waiter must register before it

@@ -43,9 +43,6 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("store: a required limit is negative")
 	}
 	c.QueueCount = cmp.Or(c.QueueCount, DefaultQueueCount)
-	if c.GroupCount <= 0 {
-		c.GroupCount = groupCount
-	}
 	c.Readers = cmp.Or(c.Readers, 4)
 	c.CompactionInterval = cmp.Or(c.CompactionInterval, DefaultCompactionInterval)
 	if c.BusyTimeout <= 0 {

@@ -61,7 +61,7 @@ func OpenLazily(cfg Config, onOpen func()) (*Store, error) {
 	}
 	s := &Store{
 		cfg: cfg, onOpen: onOpen, stop: make(chan struct{}),
-		writes: sqldb.NewWriter(sqldb.NewQueue[request](cfg.QueueCount, cfg.QueueBytes, ErrStopped), cfg.GroupCount),
+		writes: sqldb.NewWriter(sqldb.NewQueue[request](cfg.QueueCount, cfg.QueueBytes, ErrStopped), groupCount),
 	}
 	s.writes.AwaitReturns = true // a device waits for the answer to each push
 	switch _, err := os.Stat(cfg.Path); {

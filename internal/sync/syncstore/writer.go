@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/tick"
 )
 
-// The default of Config.GroupCount, and the limits of a slice (S38). A slice is one
+// The most requests in a transaction, and the limits of a slice (S38). A slice is one
 // transaction of a compaction or a deletion. It is short, so that pushes wait only
 // milliseconds for it.
 const (
