@@ -16,11 +16,12 @@ const (
 ]`
 	approvalsServe = "chmod 600 access.toml; unset AEP_TOKEN; SLUICE_HISTORY=64MiB exec sluice serve --surfaces aep --access access.toml"
 	approvalsShop  = `import { existsSync, readFileSync, writeFileSync } from "node:fs";
-export const findUnpaid = (key) => key.startsWith("refund-") && !existsSync(key) && { euros: 120 };
+const triedAt = (key) => existsSync(key + ".tried") ? Number(readFileSync(key + ".tried", "utf8")) : null;
+export const findUnpaid = (key) => key.startsWith("refund-") && !existsSync(key) && { euros: 120, triedAt: triedAt(key) };
 export const listUnpaid = () => ["refund-7"].filter(findUnpaid);
 export function markTried(key) {
 	if (!existsSync(key + ".tried")) writeFileSync(key + ".tried", String(Date.now()));
-	return Number(readFileSync(key + ".tried", "utf8"));
+	return triedAt(key);
 }
 export const markPaid = (key) => writeFileSync(key, "");
 export const pay = (request, { idempotencyKey }) => console.log("paying", request.euros, "under", idempotencyKey);`
@@ -90,8 +91,15 @@ func TestManualApprovals(t *testing.T) {
 	// A worker has died before markPaid: just now, and long ago.
 	r.RunScript("rm refund-7")
 	refund("refund-7", "paying 120 under refund-7\npaid")
-	r.RunScript("rm refund-7; echo 0 >refund-7.tried")
+	r.RunScript("rm refund-7; echo 1 >refund-7.tried")
 	refund("refund-7", "check by hand")
+
+	// The approver has left since. Only a refund that was never tried may be asked anew.
+	r.Save("refund.mjs", strings.Replace(example("A kept question", "js").Text, `["ada"]`, `["bob"]`, 1))
+	refund("refund-7", "check by hand")
+	r.RunScript("rm refund-7.tried")
+	refund("refund-7", "differs")
+	r.Save("refund.mjs", example("A kept question", "js").Text)
 	r.Save("refund-7", "")
 
 	stop := r.Start(example("Wake a worker", "js"))
