@@ -26,6 +26,7 @@ type File struct {
 	c *sqldb.Conn
 	// guessed stands in for totals that cannot be read. Only OpenDamaged sets it.
 	guessed *totals
+	indexed map[string]bool // by holder, the first result of totals.isIndexed
 }
 
 // OpenFile opens an existing log for reading.
@@ -48,7 +49,7 @@ func openFile(path string, accept func(*sqldb.Conn) error, pragmas ...string) (*
 		var c *sqldb.Conn
 		if c, err = sqldb.Open(sqldb.Source(path, busyTimeout, pragmas...) + "&mode=" + mode); err == nil {
 			if err = accept(c); err == nil {
-				return &File{c: c}, nil
+				return &File{c: c, indexed: map[string]bool{}}, nil
 			}
 			_ = c.Close() // nothing was written
 		}
@@ -90,21 +91,34 @@ func (f *File) Read(_ context.Context, from, to uint64, maxBytes int) (history.S
 	return f.readHeld(nil, from, to, maxBytes)
 }
 
-// ReadFleets implements history.FleetSource.
+// ReadFleets implements history.FleetSource. An export saves what is left of a damaged file, so
+// this passes over rows only if it is sure to find all of the fleets' own.
 func (f *File) ReadFleets(_ context.Context, fleets []string, from, to uint64, maxBytes int) (history.Slice, error) {
-	if f.guessed != nil { // nothing says which rows have holders
-		return f.readHeld(nil, from, to, maxBytes)
-	}
 	return f.readHeld(holdersFor(fleets), from, to, maxBytes)
 }
 
 func (f *File) readHeld(holders []string, from, to uint64, maxBytes int) (s history.Slice, err error) {
 	err = f.read(func(c *sqldb.Conn, t *totals) (err error) {
+		if f.guessed != nil || !f.areIndexed(t, holders) {
+			holders = nil
+		}
 		v := view{totals: t, drops: t.drops()}
 		s, err = v.slice(c, holders, from, to, maxBytes)
 		return err
 	})
 	return s, err
+}
+
+func (f *File) areIndexed(t *totals, holders []string) bool {
+	for _, name := range holders {
+		if _, isChecked := f.indexed[name]; !isChecked {
+			f.indexed[name] = t.isIndexed(f.c, name)
+		}
+		if !f.indexed[name] {
+			return false
+		}
+	}
+	return true
 }
 
 func (f *File) read(do func(*sqldb.Conn, *totals) error) error {

@@ -13,14 +13,16 @@ import (
 )
 
 // Both queries return every row of a range, so that a missing one is noticed. The second has
-// NULL for the parts of other fleets' rows, which SQLite then does not read. An id has no
-// checksum, so a row whose id names no fleet may be anybody's.
+// NULL for the parts of other fleets' rows, which SQLite then does not read, and their holder.
 const (
 	ofRange        = " FROM batches WHERE number BETWEEN ? AND ? ORDER BY number"
-	selectAllRows  = "SELECT number, bytes, parts" + ofRange
-	selectHeldRows = "SELECT number, bytes, iif(number > ? AND " + isOtherFleets + ", NULL, ifnull(parts, x''))" + ofRange
-	isOtherFleets  = "id GLOB '* " + fleetPrefix + "*' AND " + holderColumn + " NOT IN (SELECT value FROM json_each(?))"
+	selectAllRows  = "SELECT number, bytes, parts, NULL" + ofRange
+	selectHeldRows = "SELECT number, bytes, iif(number > ? AND " + isOtherFleets + ", NULL, ifnull(parts, x'')), " + holderColumn + ofRange
+	isOtherFleets  = holderColumn + " NOT IN (SELECT value FROM json_each(?))"
 )
+
+// errUnknownHolder means that a row may be anybody's. Unlike the shares, its id has no checksum.
+var errUnknownHolder = errors.New("a row's holder has no share")
 
 var _ history.FleetSource = (*Log)(nil)
 
@@ -128,6 +130,19 @@ func (t *totals) firstHeld(c *sqldb.Conn, holders []string, from uint64) uint64 
 	return max(first, from)
 }
 
+// isIndexed reports whether runs and ids lead to all bytes of a holder's share. It reads the
+// header of every row that a replay of the whole log would.
+func (t *totals) isIndexed(c *sqldb.Conn, name string) bool {
+	const query = "SELECT coalesce(sum(bytes), 0) FROM runs CROSS JOIN batches ON number BETWEEN first AND first + ? - 1" +
+		" WHERE holder = ? AND number > ? AND " + holderColumn + " = holder"
+	var share int64
+	if i, found := t.find(name); found {
+		share = t.holders[i].size.bytes
+	}
+	reached, err := c.Int(query, runRows, name, t.mixed)
+	return err == nil && reached == share
+}
+
 // readSlice reads about sliceBytes of the rows from to last, and says where to go on.
 // It returns none only if all are dropped.
 func readSlice(c *sqldb.Conn, t *totals, from, last uint64) (batches []batch, next uint64, err error) {
@@ -154,7 +169,8 @@ func readRows(c *sqldb.Conn, t *totals, holders []string, from, last uint64, max
 		var number uint64
 		var size int
 		var row sql.Null[[]byte]
-		if err := rows.Scan(&number, &size, &row); err != nil {
+		var holder sql.NullString
+		if err := rows.Scan(&number, &size, &row, &holder); err != nil {
 			return history.ErrDamaged // a column has the wrong type
 		}
 		if number < next || number > max(next, holesEnd) {
@@ -169,6 +185,8 @@ func readRows(c *sqldb.Conn, t *totals, holders []string, from, last uint64, max
 			batches = append(batches, batch{number, parts})
 			total += max(size, len(row.V))
 			packed += len(row.V)
+		} else if _, isKnown := t.find(holder.String); !isKnown {
+			return errUnknownHolder
 		}
 		if total >= sliceBytes || packed >= max(maxPacked, 1) || next > last {
 			return errEnough
@@ -176,6 +194,8 @@ func readRows(c *sqldb.Conn, t *totals, holders []string, from, last uint64, max
 		return nil
 	})
 	switch {
+	case errors.Is(err, errUnknownHolder):
+		return readRows(c, t, nil, from, last, maxPacked)
 	case errors.Is(err, errEnough):
 		return batches, next, nil
 	case err == nil && last < holesEnd:

@@ -25,18 +25,26 @@ func crowded(t *testing.T) *Log {
 
 // countedSource counts the reads of a log that select fleets, and the batches of all reads.
 type countedSource struct {
-	*Log
+	*File
 	reads, batches int
 }
 
+func countedFile(t *testing.T, l *Log) *countedSource {
+	t.Helper()
+	f, err := OpenFile(l.cfg.Path)
+	wantErr(t, err, nil)
+	t.Cleanup(func() { wantErr(t, f.Close(), nil) })
+	return &countedSource{File: f}
+}
+
 func (s *countedSource) Read(ctx context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
-	slice, err := s.Log.Read(ctx, from, to, maxBytes)
+	slice, err := s.File.Read(ctx, from, to, maxBytes)
 	s.batches += len(slice.Batches)
 	return slice, err
 }
 
 func (s *countedSource) ReadFleets(ctx context.Context, fleets []string, from, to uint64, maxBytes int) (history.Slice, error) {
-	slice, err := s.Log.ReadFleets(ctx, fleets, from, to, maxBytes)
+	slice, err := s.File.ReadFleets(ctx, fleets, from, to, maxBytes)
 	s.reads++
 	s.batches += len(slice.Batches)
 	return slice, err
@@ -75,7 +83,7 @@ func TestExportUnpacksOnlyItsFleetsBatchesAndTheMarkers(t *testing.T) {
 	wantErr(t, add(l, deletion), nil)
 	f := func(fleets, want string, wantBatches, maxReads int) {
 		t.Helper()
-		source, got := &countedSource{Log: l}, ""
+		source, got := countedFile(t, l), ""
 		_, err := history.Export(t.Context(), source, history.Selection{Fleets: strings.Fields(fleets)}, func(r *history.Record) error {
 			if slices.Contains([]string{"b", "other7", "other8"}, r.Fleet) {
 				got += r.Session + " "
@@ -90,6 +98,30 @@ func TestExportUnpacksOnlyItsFleetsBatchesAndTheMarkers(t *testing.T) {
 	f("other7", "", 1+3+1, 5)
 	f("other8 b", "b other8 b other8 b other8 ", 1+6+1, 8)
 	f("", "b other8 b other8 b other8 ", 1+3003+1, 1)
+}
+
+// Covers R850.
+func TestExportOfAFleetDoesNotRelyOnIdsOrRuns(t *testing.T) {
+	f := func(change string) {
+		t.Helper()
+		l := crowded(t)
+		l.stop() // or it would erase the deleted event
+		<-l.stopped
+		wantErr(t, add(l, history.Record{Kind: history.KindDelete, Fleet: "other7", Session: "other7"}), nil)
+		script(t, l, change)
+		got := ""
+		_, err := history.Export(t.Context(), countedFile(t, l), history.Selection{Fleets: []string{"b", "other7"}}, func(r *history.Record) error {
+			got += r.Session
+			return nil
+		}, func(why history.Gap, _ uint64) { got += string(why) })
+		if err != nil || got != "bbb" {
+			t.Errorf("%s: got %q (%v)", change, got, err)
+		}
+	}
+	f("UPDATE batches SET id = 'x fother1' WHERE number = 1002")
+	f("UPDATE runs SET holder = 'fc' WHERE holder = 'fb' AND first = 1002")
+	f("UPDATE batches SET id = 'x fother1' WHERE number = 3004") // the marker
+	f("DELETE FROM runs WHERE holder = 'd'")
 }
 
 func TestAFleetsReaderPassesNothingThatMayBeItsOwn(t *testing.T) {
@@ -107,6 +139,7 @@ func TestAFleetsReaderPassesNothingThatMayBeItsOwn(t *testing.T) {
 	f("DELETE FROM batches WHERE number = 1002", "b(damaged)b")
 	f("UPDATE batches SET id = zeroblob(length(id)), parts = zeroblob(length(parts)) WHERE number = 1002", "b(damaged)b")
 	f("UPDATE batches SET id = 'garbled' WHERE number = 1002", "bbb")
+	f("UPDATE batches SET id = 'x fc' WHERE number = 1002", "bbb")
 	f("DROP TABLE runs", "bbb")
 	f("UPDATE batches SET id = 'old'; DELETE FROM runs; UPDATE totals SET shares = NULL", "bbb") // as from 1.0.0
 }

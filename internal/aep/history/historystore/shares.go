@@ -118,9 +118,14 @@ func addShares(c *sqldb.Conn) error {
 	return c.Script(createShares)
 }
 
+// find returns a holder's index, or where it would go.
+func (s *shares) find(name string) (i int, found bool) {
+	return slices.BinarySearchFunc(s.holders, name, func(h holder, name string) int { return strings.Compare(h.name, name) })
+}
+
 // holder adds the holder if it is new. The result is valid until the next call.
 func (s *shares) holder(name string) *holder {
-	i, found := slices.BinarySearchFunc(s.holders, name, func(h holder, name string) int { return strings.Compare(h.name, name) })
+	i, found := s.find(name)
 	if !found {
 		s.holders = slices.Insert(s.holders, i, holder{name: name})
 	}
