@@ -21,7 +21,7 @@ type Source interface {
 // FleetSource is a Source that knows whose events a batch has without unpacking it.
 type FleetSource interface {
 	// ReadFleets is Read, but may leave out the batches that have only events of other fleets, also
-	// damaged ones. It may then return none, and Slice.Next may be as high as the next append's number.
+	// damaged ones. It may then return none.
 	ReadFleets(ctx context.Context, fleets []string, from, to uint64, maxBytes int) (Slice, error)
 }
 

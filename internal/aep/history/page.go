@@ -135,8 +135,7 @@ func (p *page) passDirectly(to uint64) error {
 			return nil
 		}
 	}
-	next := min(slice.Next, p.applied+1)
-	p.pass(&block{from: next, next: next}, slice.trims())
+	p.pass(&block{from: slice.Next, next: slice.Next}, slice.trims())
 	return nil
 }
 

@@ -26,7 +26,7 @@ type File struct {
 	c *sqldb.Conn
 	// guessed stands in for totals that cannot be read. Only OpenDamaged sets it.
 	guessed *totals
-	indexed map[string]bool // by holder, the first result of totals.isIndexed
+	indexed map[string]bool // by holder, the first result of isIndexed
 }
 
 // OpenFile opens an existing log for reading.
@@ -83,42 +83,6 @@ func (f *File) State(context.Context) (s history.State, err error) {
 		return c.Row("SELECT boot FROM totals", nil, &s.Boot)
 	})
 	return s, err
-}
-
-// Read implements history.Source. Each call has its own snapshot, so that a slow
-// caller does not make a relay's WAL grow.
-func (f *File) Read(_ context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
-	return f.readHeld(nil, from, to, maxBytes)
-}
-
-// ReadFleets implements history.FleetSource. An export saves what is left of a damaged file, so
-// this passes over rows only if it is sure to find all of the fleets' own.
-func (f *File) ReadFleets(_ context.Context, fleets []string, from, to uint64, maxBytes int) (history.Slice, error) {
-	return f.readHeld(holdersFor(fleets), from, to, maxBytes)
-}
-
-func (f *File) readHeld(holders []string, from, to uint64, maxBytes int) (s history.Slice, err error) {
-	err = f.read(func(c *sqldb.Conn, t *totals) (err error) {
-		if f.guessed != nil || !f.areIndexed(t, holders) {
-			holders = nil
-		}
-		v := view{totals: t, drops: t.drops()}
-		s, err = v.slice(c, holders, from, to, maxBytes)
-		return err
-	})
-	return s, err
-}
-
-func (f *File) areIndexed(t *totals, holders []string) bool {
-	for _, name := range holders {
-		if _, isChecked := f.indexed[name]; !isChecked {
-			f.indexed[name] = t.isIndexed(f.c, name)
-		}
-		if !f.indexed[name] {
-			return false
-		}
-	}
-	return true
 }
 
 func (f *File) read(do func(*sqldb.Conn, *totals) error) error {

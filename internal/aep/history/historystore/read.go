@@ -31,7 +31,8 @@ func (l *Log) Read(ctx context.Context, from, to uint64, maxBytes int) (history.
 	return l.readHeld(ctx, nil, from, to, maxBytes)
 }
 
-// ReadFleets implements history.FleetSource.
+// ReadFleets implements history.FleetSource. It does not skip by the table runs, where a damaged
+// entry would hide rows without a gap. Only a reader of the whole log can afford to check that table.
 func (l *Log) ReadFleets(ctx context.Context, fleets []string, from, to uint64, maxBytes int) (history.Slice, error) {
 	return l.readHeld(ctx, holdersFor(fleets), from, to, maxBytes)
 }
@@ -100,8 +101,7 @@ func (v *view) slice(c *sqldb.Conn, holders []string, from, to uint64, maxBytes 
 		return history.Slice{}, history.ErrReplaced
 	}
 	if holders != nil {
-		from = v.firstHeld(c, holders, max(from, v.trimmed+1))
-		to = min(to, from+runRows-1)
+		to = min(to, max(from, v.trimmed+1)+runRows-1)
 	}
 	batches, next, err := readRows(c, v.totals, holders, from, to, maxBytes)
 	s := history.Slice{First: v.trimmed + 1, Next: next, Drops: v.drops}
@@ -109,38 +109,6 @@ func (v *view) slice(c *sqldb.Conn, holders []string, from, to uint64, maxBytes 
 		s.Batches = append(s.Batches, history.Batch{Number: b.number, Parts: b.parts})
 	}
 	return s, err
-}
-
-// firstHeld returns the first number from one on that may be a row of the holders, or else the
-// number of the next append.
-func (t *totals) firstHeld(c *sqldb.Conn, holders []string, from uint64) uint64 {
-	if from <= t.mixed {
-		return from
-	}
-	first := t.last + 1
-	for _, name := range holders {
-		var run uint64
-		err := c.Row(selectNextRun, []any{name, int64(from) - runRows}, &run)
-		if err == nil {
-			first = min(first, run)
-		} else if !errors.Is(err, sql.ErrNoRows) { // the rows may still be readable
-			return from
-		}
-	}
-	return max(first, from)
-}
-
-// isIndexed reports whether runs and ids lead to all bytes of a holder's share. It reads the
-// header of every row that a replay of the whole log would.
-func (t *totals) isIndexed(c *sqldb.Conn, name string) bool {
-	const query = "SELECT coalesce(sum(bytes), 0) FROM runs CROSS JOIN batches ON number BETWEEN first AND first + ? - 1" +
-		" WHERE holder = ? AND number > ? AND " + holderColumn + " = holder"
-	var share int64
-	if i, found := t.find(name); found {
-		share = t.holders[i].size.bytes
-	}
-	reached, err := c.Int(query, runRows, name, t.mixed)
-	return err == nil && reached == share
 }
 
 // readSlice reads about sliceBytes of the rows from to last, and says where to go on.

@@ -140,7 +140,7 @@ func TestAFleetsReaderPassesNothingThatMayBeItsOwn(t *testing.T) {
 	f("UPDATE batches SET id = zeroblob(length(id)), parts = zeroblob(length(parts)) WHERE number = 1002", "b(damaged)b")
 	f("UPDATE batches SET id = 'garbled' WHERE number = 1002", "bbb")
 	f("UPDATE batches SET id = 'x fc' WHERE number = 1002", "bbb")
-	f("DROP TABLE runs", "bbb")
+	f("UPDATE runs SET holder = 'fc' WHERE holder = 'fb' AND first = 1002", "bbb")
 	f("UPDATE batches SET id = 'old'; DELETE FROM runs; UPDATE totals SET shares = NULL", "bbb") // as from 1.0.0
 }
 
