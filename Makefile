@@ -135,10 +135,12 @@ PEBBLE := $(or $(SLUICE_PEBBLE),bench/out/pebble-$(PEBBLE_VERSION)/pebble)
 bench/out/pebble-%/pebble:
 	GOBIN='$(abspath $(@D))' $(GO) install -ldflags=-s github.com/letsencrypt/pebble/v2/cmd/pebble@$*
 
+# With SLUICE_SLOW=1, it also builds the packages of a dozen earlier releases.
 .PHONY: test-install
+test-install: TIMEOUT = 1h
 test-install: $(NFPM) $(PEBBLE) ## install from the archives and packages; SLUICE_SLOW=1 also runs a team's server (needs git; for the server root, systemd-nspawn, apt, sudo)
 	PGO='$(PGO)' SLUICE_NFPM='$(abspath $(NFPM))' SLUICE_PEBBLE='$(abspath $(PEBBLE))' \
-		$(GO) test -count=1 -v -timeout 30m -run '$(value RUN)' ./internal/test/install
+		$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '$(value RUN)' ./internal/test/install
 
 .PHONY: test-deploy
 test-deploy: sluice $(NATS) ## run docs/edge.md against a Kubernetes API server, and compose.yaml (needs root, ip, jq, micromamba)
