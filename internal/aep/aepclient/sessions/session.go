@@ -38,6 +38,8 @@ type Session struct {
 	Commands []string  `json:"commands,omitempty"`
 	Parent   string    `json:"parent,omitempty"`
 	Usage    Usage     `json:"usage,omitzero"`
+	// EndsSessions is false if its agent cancels only runs and questions, and otherwise nil.
+	EndsSessions *bool `json:"ends_sessions,omitempty"`
 	// Incomplete says that the relay may have lost events, so Usage is a lower bound.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// StaleQuestions counts the open questions that nobody seems to wait for, and Stale

@@ -146,7 +146,7 @@ func fullSession() (events []string) {
 func (c checker) claimFullSession(token string) {
 	agent := &fixture.Relay{Addr: c.relay.Addr, Token: token}
 	socket := agent.Socket(c.t, `{"type":"hello","versions":["0.1"],"role":"emitter","identity":{"agent":"probe"},
-		"capabilities":{"control":{"accepts":["control.cancel"]},"experimental":{"sessions":["s"]}}}`)
+		"capabilities":{"control":{"accepts":["control.cancel"]},"experimental":{"sessions":["s"],"ends_sessions":false}}}`)
 	socket.Say(`{"type":"ping"}`)
 	socket.Frame("pong")
 }
