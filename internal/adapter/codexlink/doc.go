@@ -4,7 +4,7 @@
 //
 // Codex's windows are clients of one daemon, the app server, which speaks JSON-RPC
 // over a WebSocket on a Unix socket. "codex app-server generate-json-schema" prints
-// the protocol. It is experimental; this package follows version 0.182.0.
+// the protocol. It is experimental; this package follows version 0.183.0.
 //
 // # Invariants
 //
