@@ -9,7 +9,7 @@ import (
 
 // release is the version of a build that no git tag names. The packages take it
 // from this line (.ci/packaging/version).
-const release = "1.13.0"
+const release = "1.14.0"
 
 // The linker sets these (see the Makefile). Either may be empty.
 var buildVersion, buildCommit string
