@@ -1,5 +1,7 @@
 package aep
 
+import "github.com/sluice-relay/sluice/codec/approval"
+
 // Level is a capture level: how much of an agent's content an event carries.
 // Levels are ordered from LevelNone up. The default is LevelMetadata.
 type Level uint8
@@ -12,7 +14,7 @@ const (
 	LevelFull
 )
 
-var levelNames = [...]string{"none", "metadata", "redacted", "full"}
+var levelNames = approval.Levels
 
 // ParseLevel returns the level that a wire name stands for (R110, R240). The
 // name is borrowed until return. Any goroutine.

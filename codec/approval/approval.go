@@ -32,7 +32,7 @@ var (
 )
 
 // Levels are the capture levels, the lowest first. They must not be changed.
-var Levels = []string{"none", "metadata", "redacted", "full"}
+var Levels = [...]string{"none", "metadata", "redacted", "full"}
 
 // RejectionOf returns the data.reason and the sluicereason, which may be empty, of the
 // control.rejected for an answer's error.
@@ -76,7 +76,7 @@ func (p Published) CheckShown(member, ceiling []byte) error {
 		stated = ""
 		_ = json.Unmarshal(ceiling, &stated) // another type is no level
 	}
-	limit := slices.Index(Levels, stated)
+	limit := slices.Index(Levels[:], stated)
 	var digests []string
 	isList := json.Unmarshal(member, &digests) == nil && len(digests) > 0 && len(digests) <= MaxDigests
 	isForeign := func(d string) bool { return !slices.Contains(p.Digests, d) }
@@ -85,7 +85,7 @@ func (p Published) CheckShown(member, ceiling []byte) error {
 		return errors.New("data.sluiceceiling must be none, metadata, redacted or full")
 	case isList && !slices.ContainsFunc(digests, isForeign):
 		return nil
-	case p.IsWithheld || limit < slices.Index(Levels, p.Level):
+	case p.IsWithheld || limit < slices.Index(Levels[:], p.Level):
 		return ErrTextWithheld
 	case len(member) == 0 && p.DigestOptional:
 		return nil

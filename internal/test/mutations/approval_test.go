@@ -12,7 +12,7 @@ var approvalTrials = []trial{
 		"codec/approval/approval.go": {
 			{"every digest", "«!slices.Contains(p.Digests, d)»", "false"},
 			{"no digests", "«len(digests) > 0»", "true"},
-			{"stated ceiling", "«limit < slices.Index(Levels, p.Level)»", "false"},
+			{"stated ceiling", "«limit < slices.Index(Levels[:], p.Level)»", "false"},
 			{"unknown ceiling", "«limit < 0»", "false"},
 		},
 		"codec/aep/asked.go": {

@@ -34,7 +34,7 @@ var clientMutations = map[string][]struct {
 }{
 	"go": {
 		{goChecks, checksDigests, mutation{"digest", "«!slices.Contains(p.Digests, d)»", "false"}},
-		{goChecks, checksDigests, mutation{"withheld text", "«limit < slices.Index(Levels, p.Level)»", "false"}},
+		{goChecks, checksDigests, mutation{"withheld text", "«limit < slices.Index(Levels[:], p.Level)»", "false"}},
 		{goClient + "answer.go", checksDigests, mutation{"Allow with a text", `«a.Allowed && a.Text != ""»`, "false"}},
 		{goChecks, checksDigests, mutation{"no digests", "«len(digests) > 0»", "true"}},
 		{goClient + "answer.go", checksDigests, mutation{"only a denial with any digest", `«a.Option != "deny"» ||`, "false"}},
