@@ -87,11 +87,21 @@ func (s *farRelay) publish(t *testing.T, in io.Reader) (published, error) {
 func (s *farRelay) publishAll(t *testing.T, n int) published {
 	t.Helper()
 	in := identities(t, n)
-	p, err := s.publish(t, bytes.NewReader(in))
+	first := len(identity(t, 1))
+	p, err := s.publish(t, io.MultiReader(bytes.NewReader(in[:first]), briefPause{}, bytes.NewReader(in[first:])))
 	if err != nil || !bytes.Equal(s.taken, in) || len(p.seqs) != n {
 		t.Errorf("%v; %d frames taken and %d reported, want %d", err, s.frames, len(p.seqs), n)
 	}
 	return p
+}
+
+// briefPause holds the input back until the frames before it are sent. Without it, the
+// scheduler decides how many frames the first request has, and so the size of the next ones.
+type briefPause struct{}
+
+func (briefPause) Read([]byte) (int, error) {
+	time.Sleep(time.Nanosecond)
+	return 0, io.EOF
 }
 
 func identities(t *testing.T, n int) (frames []byte) {
