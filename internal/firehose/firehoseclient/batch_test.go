@@ -175,14 +175,8 @@ func TestAFailedBatchNamesItsFrames(t *testing.T) {
 	f := func(s farRelay, taken int, want string) {
 		synctest.Test(t, func(t *testing.T) {
 			// The others arrive while the first is in flight.
-			r, w := io.Pipe()
-			go func() {
-				_, _ = w.Write(identity(t, 1))
-				time.Sleep(time.Millisecond)
-				_, _ = w.Write(bytes.Repeat(identity(t, 1), 9))
-				_ = w.Close()
-			}()
-			p, err := s.publish(t, r)
+			frame := identity(t, 1)
+			p, err := s.publish(t, io.MultiReader(bytes.NewReader(frame), briefPause{}, bytes.NewReader(bytes.Repeat(frame, 9))))
 			place := fmt.Sprintf("frame %d at byte %d: ", taken+1, taken*len(identity(t, 1)))
 			if text := fmt.Sprint(err); !strings.HasPrefix(text, place) || !strings.Contains(text, want) || len(p.seqs) != taken || s.requests != 2 {
 				t.Errorf("%v after %d frames in %d requests, want %s%s", err, len(p.seqs), s.requests, place, want)
