@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/sluice-relay/sluice/internal/lib/textfile"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -235,11 +237,18 @@ func FuzzCheck(f *testing.F) {
 	f.Add([]byte("{\n\"aep\":\"0.1\"\n}"))
 	f.Add([]byte("[\n{}\n]\nx"))
 	f.Add([]byte("{\n]{"))
-	f.Add([]byte("{\x00}\x00")) // UTF-16
+	f.Add([]byte("{\x00}\x00"))           // UTF-16
+	f.Add([]byte("\xff\xfe"))             // UTF-16, empty
+	f.Add([]byte("\xfe\xff\x00\r\x00\n")) // UTF-16, blank
+	f.Add([]byte("\xff\xfex\x00"))        // UTF-16, and no event
 	f.Add([]byte("[{}"))
 	f.Add([]byte("\x1f\x8b")) // gzip, cut short
 	f.Fuzz(func(t *testing.T, text []byte) {
 		gzipped := bytes.HasPrefix(text, []byte("\x1f\x8b")) // damaged gzip is a read error
+		decoded, mark := textfile.Decode(text), int64(0)
+		if !bytes.Equal(decoded, text) {
+			mark = 1 // a problem of its own
+		}
 		for _, limit := range []int{1, 20, 1 << 20} {
 			last := int64(0)
 			c := New(Options{MaxBytes: limit}, func(p Problem) {
@@ -253,14 +262,14 @@ func FuzzCheck(f *testing.F) {
 				t.Fatal(err)
 			}
 			lines := int64(0)
-			for line := range bytes.Lines(text) {
+			for line := range bytes.Lines(decoded) {
 				if len(bytes.Trim(line, " \t\r\n")) > 0 || len(line) > limit {
 					lines++
 				}
 			}
-			if n := c.Counts(); bytes.ContainsAny(text, "[]}\x1f\ufeff") {
+			if n := c.Counts(); bytes.ContainsAny(decoded, "[]}\x1f\ufeff") {
 				continue // records and lines may differ
-			} else if n.Events+n.Bad > lines || lines > 0 && limit == 1<<20 && n.Events+n.Bad == 0 {
+			} else if n.Events+n.Bad > lines+mark || lines > 0 && limit == 1<<20 && n.Events+n.Bad == 0 {
 				t.Errorf("limit %d: %+v for %d lines", limit, n, lines)
 			}
 		}
