@@ -95,8 +95,8 @@ func (s *farRelay) publishAll(t *testing.T, n int) published {
 	return p
 }
 
-// briefPause holds the input back until the frames before it are sent. Without it, the
-// scheduler decides how many frames the first request has, and so the size of the next ones.
+// In a synctest bubble, briefPause holds the input back until the frames before it are sent. Without
+// it, the scheduler decides how many frames the first request has, and so the size of the next ones.
 type briefPause struct{}
 
 func (briefPause) Read([]byte) (int, error) {
