@@ -247,7 +247,7 @@ func FuzzCheck(f *testing.F) {
 		gzipped := bytes.HasPrefix(text, []byte("\x1f\x8b")) // damaged gzip is a read error
 		decoded, mark := textfile.Decode(text), int64(0)
 		if !bytes.Equal(decoded, text) {
-			mark = 1 // a problem of its own
+			mark = 1 // a problem of its own, if there is a record
 		}
 		for _, limit := range []int{1, 20, 1 << 20} {
 			last := int64(0)
@@ -269,7 +269,7 @@ func FuzzCheck(f *testing.F) {
 			}
 			if n := c.Counts(); bytes.ContainsAny(decoded, "[]}\x1f\ufeff") {
 				continue // records and lines may differ
-			} else if n.Events+n.Bad > lines+mark || lines > 0 && limit == 1<<20 && n.Events+n.Bad == 0 {
+			} else if n.Events+n.Bad > lines+min(mark, lines) || lines > 0 && limit == 1<<20 && n.Events+n.Bad == 0 {
 				t.Errorf("limit %d: %+v for %d lines", limit, n, lines)
 			}
 		}
