@@ -84,7 +84,7 @@ func (k *Keeper) Ask(ctx context.Context, g *auth.Grant, f *hub.Fleet, client ne
 		}
 	}
 	if isAdmitted {
-		k.endOpening(f)
+		k.endOpening(newKey{f.Name, c.asked.ID})
 	}
 	switch {
 	case err != nil:
@@ -131,7 +131,7 @@ func (k *Keeper) admit(ctx context.Context, g *auth.Grant, f *hub.Fleet, client 
 	case d.Failed != 0:
 		return refuse(ErrForbidden, "%s", d.Reason)
 	}
-	if err := k.beginOpening(ctx, f, int64(len(probe.Text())+rowBytes)+r.answerRoom()); err != nil {
+	if err := k.beginOpening(ctx, newKey{f.Name, r.ID}, int64(len(probe.Text())+rowBytes)+r.answerRoom()); err != nil {
 		return err
 	}
 	hub.CountPublished(g, probe)

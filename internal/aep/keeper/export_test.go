@@ -18,7 +18,7 @@ func (k *Keeper) SetLimits(live int, cfg Config) {
 func (k *Keeper) IsIdle() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return len(k.live)+len(k.fleets)+len(k.waiters)+len(k.deleting)+k.workers == 0 && k.sweeper == nil && !k.doesChores
+	return len(k.live)+len(k.opening)+len(k.fleets)+len(k.waiters)+len(k.deleting)+k.workers == 0 && k.sweeper == nil && !k.doesChores
 }
 
 const MaxFleetCalls = maxFleetCalls

@@ -52,6 +52,7 @@ type Keeper struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	live       map[string]*question // by ID
+	opening    map[newKey]int       // the calls that open each
 	fleets     map[string]counts
 	calls      int
 	waiters    map[string]waiterSet // by fleet
@@ -84,7 +85,7 @@ func New(h *hub.Hub, s *store.Store, cfg Config) *Keeper {
 	k := &Keeper{
 		cfg: cfg, maxLive: maxLive, hub: h, store: s, life: context.Background(),
 		live: map[string]*question{}, fleets: map[string]counts{}, chores: map[chore]struct{}{},
-		waiters: map[string]waiterSet{}, deleting: map[chore]int{},
+		waiters: map[string]waiterSet{}, deleting: map[chore]int{}, opening: map[newKey]int{},
 		unfollow: func() {}, isLoading: true, loaded: make(chan struct{}),
 	}
 	k.lines = limit.Log{Count: 5, Interval: time.Minute}

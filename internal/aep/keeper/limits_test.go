@@ -27,6 +27,32 @@ func TestAFleetsLiveQuestionsAreLimited(t *testing.T) {
 }
 
 // Covers R5024.
+func TestAQuestionThatIsBeingOpenedTakesOnePlace(t *testing.T) {
+	t.Parallel()
+	for _, isStored := range []bool{false, true} {
+		t.Run(fmt.Sprint("stored: ", isStored), func(t *testing.T) {
+			withNode(t, func(t *testing.T, n *node) {
+				n.Keeper.SetLimits(2, keeper.Config{BudgetBytes: 1 << 30, Retention: time.Hour})
+				hook := &n.file.beforeSwap
+				if isStored {
+					hook = &n.file.afterSwap
+				}
+				hook.Store(new(func() { time.Sleep(time.Second) }))
+				defer time.Sleep(time.Second) // the hook outlasts a failure
+				slow := n.send("ci", "POST /questions", bodyOf("a"))
+				n.want("b", "open")
+				n.want("c", "409")
+				wantEqual(t, "the slow call", read(slow).Status, "")
+				n.want("a", "open")
+				n.pass(time.Second)
+				wantEqual(t, "the slow call", read(slow).String(), "open")
+				n.want("c", "409")
+			})
+		})
+	}
+}
+
+// Covers R5024.
 func TestTheBudgetRefusesNewKeysOfTheLargestFleetFirst(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.Keeper.SetLimits(100, keeper.Config{BudgetBytes: 100 << 10, Retention: time.Hour})

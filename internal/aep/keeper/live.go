@@ -1,19 +1,17 @@
 package keeper
 
-import (
-	"context"
-
-	"github.com/sluice-relay/sluice/internal/aep/hub"
-)
+import "context"
 
 const maxLive = 10_000 // of a fleet, as many as have rows
 
 // counts is what a fleet uses on this node.
 type counts struct {
 	open, answered int
-	opening        int // new keys that are admitted, and may not be in the index yet
 	calls          int
 }
+
+// newKey is a key that is admitted, and may not be in the index yet.
+type newKey struct{ fleet, id string }
 
 func (c *counts) add(s State, n int) {
 	switch s {
@@ -37,32 +35,49 @@ func (k *Keeper) countLocked(fleet string, change func(*counts)) {
 
 // beginOpening fails if there is no room for a new key of a size (KEEPER-5). After a success,
 // the caller must call endOpening.
-func (k *Keeper) beginOpening(ctx context.Context, f *hub.Fleet, bytes int64) error {
+func (k *Keeper) beginOpening(ctx context.Context, key newKey, bytes int64) error {
 	if err := k.awaitIndex(ctx); err != nil {
 		return err
 	}
 	k.mu.Lock()
-	c := k.fleets[f.Name]
-	isFull := c.open+c.answered+c.opening >= k.maxLive
-	k.countLocked(f.Name, func(c *counts) { c.opening++ })
+	isFull := k.isFullLocked(key)
+	if !isFull {
+		k.opening[key]++
+	}
 	k.mu.Unlock()
-	var err error
 	if isFull {
 		k.refusedKeys.Add(1)
-		err = refuse(ErrConflict, "the fleet has %d live kept questions (fixed limit); answer or withdraw some", k.maxLive)
-	} else {
-		err = k.charge(ctx, f.Name, bytes)
+		return refuse(ErrConflict, "the fleet has %d live kept questions (fixed limit); answer or withdraw some", k.maxLive)
 	}
+	err := k.charge(ctx, key.fleet, bytes)
 	if err != nil {
-		k.endOpening(f)
+		k.endOpening(key)
 	}
 	return err
 }
 
-func (k *Keeper) endOpening(f *hub.Fleet) {
+// isFullLocked reports whether other keys have all places of a key's fleet.
+func (k *Keeper) isFullLocked(key newKey) bool {
+	c := k.fleets[key.fleet]
+	room := k.maxLive - c.open - c.answered
+	if room > len(k.opening) {
+		return false
+	}
+	for other := range k.opening {
+		if other.fleet == key.fleet && other != key && k.live[other.id] == nil {
+			room--
+		}
+	}
+	return room <= 0
+}
+
+func (k *Keeper) endOpening(key newKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.countLocked(f.Name, func(c *counts) { c.opening-- })
+	k.opening[key]--
+	if k.opening[key] == 0 {
+		delete(k.opening, key)
+	}
 }
 
 // awaitIndex returns nil once the index has all live questions.

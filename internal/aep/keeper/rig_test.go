@@ -60,6 +60,8 @@ type file struct {
 	revisits         atomic.Bool            // a session's records come twice, as in a cluster after a change
 	stalls           atomic.Bool            // the next append outlasts its request
 	afterRead        atomic.Pointer[func()] // runs once, after a record has been read
+	beforeSwap       atomic.Pointer[func()] // runs once
+	afterSwap        atomic.Pointer[func()] // runs once, before the writer learns the outcome
 	swaps, reads     atomic.Int64
 	charges, appends atomic.Int64
 }
@@ -78,12 +80,16 @@ func (f *file) Records() history.Records {
 	return faultyRecords{f.Log.Records(), f}
 }
 
+func runOnce(hook *atomic.Pointer[func()]) {
+	if f := hook.Swap(nil); f != nil {
+		(*f)()
+	}
+}
+
 func (r faultyRecords) Get(ctx context.Context, fleet, id string) (history.Stored, error) {
 	r.file.reads.Add(1)
 	s, err := r.inner.Get(ctx, fleet, id)
-	if then := r.file.afterRead.Swap(nil); then != nil {
-		(*then)()
-	}
+	runOnce(&r.file.afterRead)
 	return s, err
 }
 
@@ -109,7 +115,9 @@ func (f *file) AppendEach(ctx context.Context, batches []history.NewBatch) (uint
 
 func (r faultyRecords) Swap(ctx context.Context, next history.Stored) (uint64, error) {
 	r.file.swaps.Add(1)
+	runOnce(&r.file.beforeSwap)
 	revision, err := r.inner.Swap(ctx, next)
+	runOnce(&r.file.afterSwap)
 	if r.file.losesAcks.Load() {
 		return 0, errors.New("no acknowledgement")
 	}
