@@ -53,6 +53,19 @@ func TestAQuestionThatIsBeingOpenedTakesOnePlace(t *testing.T) {
 }
 
 // Covers R5024.
+func TestAKeyIsNotRefusedForItsOwnPlace(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.Keeper.SetLimits(1, keeper.Config{BudgetBytes: 1 << 30, Retention: time.Hour})
+		n.file.afterRead.Store(new(func() { time.Sleep(time.Second) }))
+		slow := n.send("ci", "POST /questions", bodyOf("a"))
+		n.want("a", "open")
+		n.pass(time.Second)
+		wantEqual(t, "the slow call", read(slow).String(), "open")
+		n.want("b", "409")
+	})
+}
+
+// Covers R5024.
 func TestTheBudgetRefusesNewKeysOfTheLargestFleetFirst(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.Keeper.SetLimits(100, keeper.Config{BudgetBytes: 100 << 10, Retention: time.Hour})

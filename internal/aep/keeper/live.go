@@ -60,15 +60,20 @@ func (k *Keeper) beginOpening(ctx context.Context, key newKey, bytes int64) erro
 func (k *Keeper) isFullLocked(key newKey) bool {
 	c := k.fleets[key.fleet]
 	room := k.maxLive - c.open - c.answered
-	if room > len(k.opening) {
+	if room > len(k.opening) || k.isCountedLocked(key) {
 		return false
 	}
 	for other := range k.opening {
-		if other.fleet == key.fleet && other != key && k.live[other.id] == nil {
+		if other.fleet == key.fleet && other != key && !k.isCountedLocked(other) {
 			room--
 		}
 	}
 	return room <= 0
+}
+
+func (k *Keeper) isCountedLocked(key newKey) bool {
+	q := k.live[key.id]
+	return q != nil && (q.state == Open || q.state == Answered)
 }
 
 func (k *Keeper) endOpening(key newKey) {
