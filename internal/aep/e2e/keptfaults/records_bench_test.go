@@ -28,7 +28,7 @@ const (
 // a single record. It then lists those that have changed lately.
 func BenchmarkRecords(b *testing.B) {
 	onEachStore(b, func(b *testing.B, newWorld func(testing.TB) *world) {
-		n := newWorld(b).join(current)
+		n := newWorld(b).join(current, "SLUICE_QUESTIONS=8GiB") // the default has no room for a million
 		j := n.startJournal()
 		n.wantOneTake(j.answered(n, "model", "allow"))
 		j.wantStory("model", takenStory)
